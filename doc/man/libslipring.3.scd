@@ -69,7 +69,7 @@ cannot notice a restore that changes neither clock.
 *slipring_meta*, *slipring_ping*, *slipring_stats*, *slipring_topology* and, before
 the first topology, *slipring_owner* wait for
 their answer. On a link without loss a call for a value of one frame is one *send*(2)
-and one *recv*(2). A value in a result is valid until the next call on the handle.
+and one *recvmsg*(2). A value in a result is valid until the next call on the handle.
 
 ## Many operations in flight
 
@@ -205,7 +205,7 @@ Values are not encrypted.
 
 ## Memory
 
-A handle takes about 120 KiB, and for each worker that it talks to about 30 KiB,
+A handle takes about 120 KiB. It reserves 1 MiB for receiving, which only large answers touch. It takes for each worker that it talks to about 30 KiB,
 growing with the operations in flight up to 1.6 KiB x _window_, rounded up to a power
 of two. For a cluster it keeps 32 KiB for each owner of a slot, and at most 128 idle workers; it
 talks to no more than 512 at once, and sends other workers' keys through these. Large values in

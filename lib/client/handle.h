@@ -54,13 +54,23 @@
 #include "seal/seal.h"
 
 enum {
-	CLIENT_BATCH = 32, /* datagrams of one sendmmsg or recvmmsg */
+	CLIENT_BATCH = 32, /* datagrams of one sendmmsg */
+	DATAGRAM_SIZE_MAX = 2048,
+	/* Datagrams that a node has sent in one call may come as one message, a run (UDP_GRO). */
+	RUNS_MAX = 16,                    /* of one recvmmsg */
+	RUN_SIZE = UINT16_MAX + 1 + 128,  /* the odd size keeps their beginnings apart in the processor's cache */
 	/* A blocking recv(2) returns after this long at the latest, so that overdue operations are
 	 * repeated: a tick or two of the kernel's timer, set once a socket. */
 	RECEIVE_TIMEOUT_US = 4000,
 	LANES_KEPT = 128,  /* idle lanes beyond it are closed */
 	LANES_MAX = 512,   /* beyond it operations share the lanes there are: any node takes any */
 	LANES_OWN = 1,     /* beside these: the refresh's */
+};
+
+/* Room for the control message with the size of a run's datagrams. */
+union run_control {
+	uint8_t bytes[CMSG_SPACE(sizeof(int))];
+	size_t aligned;
 };
 
 /* Inside the library only: a step has to wait for a later round. */
@@ -132,9 +142,10 @@ struct slipring {
 	struct path *out_path;
 	/* and in; `answered`: there is what a synchronous call waits for, and nothing more may be received over it */
 	bool answered;
-	uint8_t in[CLIENT_BATCH][2048];
-	struct mmsghdr in_messages[CLIENT_BATCH]; /* one for each, made once (socket_init) */
-	struct iovec in_parts[CLIENT_BATCH];
+	uint8_t (*in)[RUN_SIZE]; /* RUNS_MAX of them; most pages are never touched */
+	struct mmsghdr in_messages[RUNS_MAX]; /* one for each, made once (socket_init) */
+	struct iovec in_parts[RUNS_MAX];
+	union run_control in_controls[RUNS_MAX];
 };
 
 /*
@@ -198,7 +209,8 @@ enum slipring_status seed_await(struct slipring *handle, uint64_t since_ns);
 void seed_share(struct slipring *handle);
 
 /* socket.c */
-void socket_init(struct slipring *handle);
+/* False: no memory. */
+bool socket_init(struct slipring *handle);
 int socket_open(struct slipring *handle, struct node *node, uint16_t port);
 /* Adds the path's socket to the event loop's descriptor, if there is one. False with the handle's error set. */
 bool socket_watch(struct path *path);

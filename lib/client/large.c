@@ -524,6 +524,17 @@ large_has_cancelled(const struct slipring *handle, const void *context)
 	return false;
 }
 
+bool
+large_give_buffer(struct slipring *handle, const void *value)
+{
+	struct transfer *transfer = handle->large.retired;
+
+	if (!transfer || transfer->buffer != value)
+		return false;
+	transfer->buffer = NULL;
+	return true;
+}
+
 void
 large_tidy(struct slipring *handle)
 {

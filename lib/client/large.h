@@ -77,6 +77,8 @@ uint64_t large_held_until(const struct slipring *handle);
 void large_cancel(struct slipring *handle, bool (*is_chosen)(slipring_done done, const void *context));
 /* Whether the operation with this context belongs to such a transfer. */
 bool large_has_cancelled(const struct slipring *handle, const void *context);
+/* In a read's completion: whether `value` was its buffer, which the caller must then free. */
+bool large_give_buffer(struct slipring *handle, const void *value);
 /* Frees what completed in the round before. */
 void large_tidy(struct slipring *handle);
 /* Ends every transfer as CANCELLED; lanes are closed already. */

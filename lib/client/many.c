@@ -10,6 +10,7 @@ enum { CHUNK_SIZE_MIN = 16 << 10, CHUNK_SIZE_MAX = 1 << 20 };
 struct chunk {
 	struct chunk *next;
 	size_t used, size;
+	void *large; /* the buffer of a large value, which is freed with it */
 	uint8_t bytes[];
 };
 
@@ -70,7 +71,7 @@ take_room(struct batch_state *state, size_t len)
 
 	if (!chunk || chunk->size - chunk->used < len) {
 		/* The last result needs no room for others. */
-		size_t size = state->group.left == 0 ? 0 : !chunk ? CHUNK_SIZE_MIN : 2 * chunk->size;
+		size_t size = state->group.left == 0 ? 0 : !chunk || chunk->large ? CHUNK_SIZE_MIN : 2 * chunk->size;
 
 		size = size > CHUNK_SIZE_MAX ? CHUNK_SIZE_MAX : size;
 		size = size < len ? len : size;
@@ -90,6 +91,22 @@ keep_bytes(struct batch_state *state, const void *bytes, size_t len)
 	uint8_t *room = take_room(state, len);
 
 	return room ? memcpy(room, bytes, len) : NULL;
+}
+
+/* A large value is in a buffer of its own already. */
+static const void *
+keep_value(struct batch_state *state, const struct slipring_result *result)
+{
+	struct chunk *chunk = result->value_len > CHUNK_SIZE_MIN ? malloc(sizeof *chunk) : NULL;
+	struct chunk **place = state->chunks ? &state->chunks->next : &state->chunks; /* the first may have room left */
+
+	if (!chunk || !large_give_buffer(state->group.handle, result->value)) {
+		free(chunk);
+		return keep_bytes(state, result->value, result->value_len);
+	}
+	*chunk = (struct chunk){ .next = *place, .large = (void *)result->value };
+	*place = chunk;
+	return chunk->large;
 }
 
 static void
@@ -125,7 +142,7 @@ keep_result(struct group *group, size_t index, const struct slipring_result *res
 	struct slipring_result *kept = &state->results[index];
 
 	*kept = *result;
-	kept->value = result->value_len > 0 ? keep_bytes(state, result->value, result->value_len) : NULL;
+	kept->value = result->value_len > 0 ? keep_value(state, result) : NULL;
 	if (result->value_len > 0 && !kept->value)
 		kept->status = handle_fail(group->handle, SLIPRING_NO_MEMORY, "no memory for the value");
 	if (is_failure(kept->status)) {
@@ -260,6 +277,7 @@ slipring_batch_free(struct slipring_batch *batch)
 		struct chunk *chunk = state->chunks;
 
 		state->chunks = chunk->next;
+		free(chunk->large);
 		free(chunk);
 	}
 	free(state);

@@ -84,12 +84,13 @@ create(void)
 {
 	struct slipring *handle = calloc(1, sizeof *handle);
 
-	if (!handle)
+	if (!handle || !socket_init(handle)) {
+		free(handle);
 		return NULL;
+	}
 	handle_claim(handle);
 	handle->epoll_fd = -1;
 	handle->topology.worker_count = 1;
-	socket_init(handle);
 	pause_init(&handle->pause);
 	if (!seal_start())
 		handle->ready = handle_fail(handle, SLIPRING_UNREACHABLE, "the system provides no random bytes");
@@ -186,6 +187,7 @@ slipring_close(struct slipring *handle)
 	free(handle->active);
 	free(handle->polls);
 	free(handle->polled);
+	free(handle->in);
 	if (handle->epoll_fd >= 0)
 		close(handle->epoll_fd);
 	seal_wipe(handle->sealing_key, sizeof handle->sealing_key);

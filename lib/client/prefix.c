@@ -28,7 +28,7 @@ struct walk {
 	uint32_t shard_count, key_count;
 	uint32_t next_key, next_key_at;
 	uint8_t key_lens[PAGE_KEYS_MAX];
-	uint8_t keys[sizeof ((struct slipring *)0)->in[0]];
+	uint8_t keys[DATAGRAM_SIZE_MAX];
 };
 
 static enum slipring_status

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/udp.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/time.h>
@@ -14,14 +15,16 @@
 
 enum { SOCKET_BUFFER_SIZE = 4 << 20 };
 
-void
+bool
 socket_init(struct slipring *handle)
 {
-	for (int i = 0; i < CLIENT_BATCH; i++) {
+	handle->in = malloc(RUNS_MAX * sizeof *handle->in);
+	for (int i = 0; handle->in && i < RUNS_MAX; i++) {
 		handle->in_parts[i] = (struct iovec){ handle->in[i], sizeof handle->in[i] };
-		handle->in_messages[i].msg_hdr.msg_iov = &handle->in_parts[i];
-		handle->in_messages[i].msg_hdr.msg_iovlen = 1;
+		handle->in_messages[i].msg_hdr = (struct msghdr){ .msg_iov = &handle->in_parts[i], .msg_iovlen = 1,
+			.msg_control = &handle->in_controls[i], .msg_controllen = sizeof handle->in_controls[i] };
 	}
+	return handle->in != NULL;
 }
 
 /* Writes where a node's port is; returns the length. */
@@ -60,6 +63,7 @@ socket_open(struct slipring *handle, struct node *node, uint16_t port)
 		goto failed;
 	/* A larger buffer is a help against bursts, not a need: the kernel may cut it. */
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
+	(void)setsockopt(fd, SOL_UDP, UDP_GRO, &(int){ 1 }, sizeof(int)); /* since Linux 5.0 */
 	if (setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
 	    connect(fd, (const struct sockaddr *)&address, len) == 0)
 		return fd;

@@ -1,5 +1,6 @@
 /* Waits for datagrams on the sockets of all lanes in use, and hands them to their lanes. */
 #include <errno.h>
+#include <netinet/udp.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -8,25 +9,42 @@
 #include "base/now.h"
 #include "client/handle.h"
 
-/* Receives one datagram, the common case for a synchronous call. Returns whether there was one. */
+/* Hands the datagrams of a run to their lane, and readies its message for the next one. */
+static void
+take_run(struct path *path, struct msghdr *message, uint32_t len, uint64_t now_ns)
+{
+	const struct cmsghdr *control = CMSG_FIRSTHDR(message);
+	uint8_t *run = message->msg_iov->iov_base;
+	int size = 0;
+
+	if (control && control->cmsg_level == SOL_UDP && control->cmsg_type == UDP_GRO)
+		memcpy(&size, CMSG_DATA(control), sizeof size);
+	message->msg_controllen = sizeof(union run_control);
+	for (uint32_t at = 0, step; at < len; at += step) {
+		step = size > 0 && (uint32_t)size < len - at ? (uint32_t)size : len - at;
+		lane_receive(path, run + at, step < DATAGRAM_SIZE_MAX ? step : DATAGRAM_SIZE_MAX, now_ns);
+	}
+}
+
+/* Receives one message, the common case for a synchronous call. Returns whether there was one. */
 static bool
 receive_one(struct slipring *handle, struct path *path, int flags)
 {
-	ssize_t len = recv(path->fd, handle->in[0], sizeof handle->in[0], flags);
+	ssize_t len = recvmsg(path->fd, &handle->in_messages[0].msg_hdr, flags);
 
 	if (len < 0) {
 		socket_failed(path, errno);
 		return false;
 	}
-	lane_receive(path, handle->in[0], (uint32_t)len, handle_now_ns());
+	take_run(path, &handle->in_messages[0].msg_hdr, (uint32_t)len, handle_now_ns());
 	return true;
 }
 
-/* Receives up to one batch of datagrams, and returns their number. */
+/* Receives up to one batch of messages, and returns their number. */
 static int
 receive_batch(struct slipring *handle, struct path *path, int flags)
 {
-	int n = recvmmsg(path->fd, handle->in_messages, CLIENT_BATCH, flags, NULL);
+	int n = recvmmsg(path->fd, handle->in_messages, RUNS_MAX, flags, NULL);
 	uint64_t now_ns;
 
 	if (n < 0) {
@@ -35,7 +53,7 @@ receive_batch(struct slipring *handle, struct path *path, int flags)
 	}
 	now_ns = handle_now_ns();
 	for (int i = 0; i < n; i++)
-		lane_receive(path, handle->in[i], handle->in_messages[i].msg_len, now_ns);
+		take_run(path, &handle->in_messages[i].msg_hdr, handle->in_messages[i].msg_len, now_ns);
 	return n;
 }
 
@@ -61,7 +79,7 @@ wait_drain(struct lane *lane)
 	const uint32_t n = list_paths(lane, paths);
 
 	for (uint32_t i = 0; i < n; i++)
-		while (!handle->answered && receive_batch(handle, paths[i], MSG_DONTWAIT) == CLIENT_BATCH)
+		while (!handle->answered && receive_batch(handle, paths[i], MSG_DONTWAIT) == RUNS_MAX)
 			;
 }
 
