@@ -363,9 +363,11 @@ move_range(struct transfer *transfer, struct lane *lane)
 static void
 move(struct transfer *transfer)
 {
+	/* More than two full windows would overflow a socket's buffer, as Linux limits it by default. */
+	const uint32_t window = transfer->handle->large.active_count > 2 ? LARGE_WINDOW / 2 : LARGE_WINDOW;
 	struct lane *lane;
 
-	while (transfer->in_flight < LARGE_WINDOW && transfer->offset < transfer->total_len &&
+	while (transfer->in_flight < window && transfer->offset < transfer->total_len &&
 	    transfer->failed == SLIPRING_OK && (lane = lane_of(transfer)))
 		transfer->upload ? move_chunk(transfer, lane) : move_range(transfer, lane);
 	if (transfer->offset == transfer->total_len && transfer->in_flight == 0 && transfer->failed == SLIPRING_OK)

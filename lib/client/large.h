@@ -12,7 +12,7 @@
  * Threads: the handle's.
  * Memory: SLIPRING_LARGE_MAX transfers are active, each read with a buffer of its
  *   value; others wait in line and hold their first frame's worth only.
- * Bounds: LARGE_WINDOW operations of a transfer in flight.
+ * Bounds: LARGE_WINDOW operations of a transfer in flight, or half as many while over two transfers are active.
  */
 #ifndef CLIENT_LARGE_H
 #define CLIENT_LARGE_H
@@ -24,7 +24,7 @@
 #include "client/slipring.h"
 #include "proto/request.h"
 
-enum { LARGE_WINDOW = 32, LARGE_RESTARTS = 3 };
+enum { LARGE_WINDOW = 64, LARGE_RESTARTS = 3 };
 
 struct completion;
 struct lane;
