@@ -94,7 +94,8 @@ struct slipring {
 	/* the hosts given at open, for when nobody answers any more (seed.c) */
 	struct hosts *hosts;
 	uint32_t generation;     /* of the hosts when they last became nodes */
-	bool lost;               /* no node is up, or there is none yet */
+	bool lost;               /* no node is up or has answered since lost_ns, or there is none yet */
+	uint64_t lost_ns;
 
 	/* who is there, and who owns what */
 	struct node **nodes;

@@ -292,8 +292,12 @@ hosts_seeds(struct hosts *hosts, struct seed seeds[SEEDS_MAX])
 		for (uint32_t i = 0; i < host->answer.count; i++)
 			add_seed(seeds, &count, &(struct seed){ .address = host->answer.addresses[i],
 			    .port = host->port, .name = i == 0 && names_one_node(&host->answer) ? host->name : NULL });
-	for (uint32_t i = 0; i < hosts->met_count; i++)
-		add_seed(seeds, &count, &hosts->met[i])->is_down = hosts->met[i].is_down;
+	for (uint32_t i = 0; i < hosts->met_count; i++) {
+		struct seed *seed = add_seed(seeds, &count, &hosts->met[i]);
+
+		seed->is_down = hosts->met[i].is_down;
+		seed->is_met = true;
+	}
 	unlock();
 	return count;
 }

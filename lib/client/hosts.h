@@ -32,6 +32,7 @@ struct seed {
 	struct node_address address;
 	uint16_t port;
 	bool is_down;     /* a handle has found it silent */
+	bool is_met;      /* a handle has told of it */
 };
 
 struct hosts_state {

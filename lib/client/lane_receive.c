@@ -150,8 +150,9 @@ on_result(struct path *path, uint64_t sequence, const struct native_result *resu
 		on_stale_boot(lane, pending, result, from, now_ns);
 		return;
 	}
-	/* This sending was not executed, but an earlier one may have been. */
-	if (status == SLIPRING_OWNER_DEAD && op_is_once((enum op)pending->op) && !pending->clean)
+	/* This sending was not executed, but an earlier one may have been, also by a leader of a later release. */
+	if ((status == SLIPRING_OWNER_DEAD || (status == SLIPRING_BAD_REQUEST && pending->op == OP_INCR)) &&
+	    op_is_once((enum op)pending->op) && !pending->clean)
 		status = SLIPRING_OUTCOME_UNKNOWN;
 	if (level_refusal_is_local(result->op, result->status) && op_is_once((enum op)pending->op) &&
 	    may_outlive_refusal(pending, from))

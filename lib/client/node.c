@@ -136,7 +136,12 @@ node_failed(struct slipring *handle, struct node *node, uint64_t now_ns)
 	/* The others may know more: whether its slots have another owner by now. */
 	if (handle->node_count > 1)
 		handle_want_topology(handle, NULL);
-	/* Nobody is left to ask: the names given at open may lead elsewhere by now. */
-	if (!node_any_up(handle))
+	/*
+	 * Nobody is left to ask, or nobody has answered of late: the names given at open may lead elsewhere by now.
+	 * Finding each node of a cluster silent in turn would take longer than a call may.
+	 */
+	if (!node_any_up(handle) || handle->heard_ns + handle->options.try_timeout_us * NS_PER_US < now_ns) {
 		handle->lost = handle->chores = true;
+		handle->lost_ns = now_ns;
+	}
 }

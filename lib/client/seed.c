@@ -55,13 +55,31 @@ add_node(struct slipring *handle, const struct seed *seed, uint64_t now_ns)
 	return nodes[handle->node_count++] = node;
 }
 
+/*
+ * A name's addresses are as old as its last lookup, whereas the nodes that copies have met follow the cluster. So a new
+ * handle begins with these, and takes the others for down.
+ */
+static void
+prefer_met(struct seed *seeds, uint32_t count)
+{
+	bool has_met = false;
+
+	for (uint32_t i = 0; i < count; i++)
+		has_met |= seeds[i].is_met;
+	for (uint32_t i = 0; i < count; i++)
+		seeds[i].is_down |= has_met && !seeds[i].is_met;
+}
+
 static void
 take_seeds(struct slipring *handle, uint64_t now_ns)
 {
 	struct seed seeds[SEEDS_MAX];
 	const uint32_t count = hosts_seeds(handle->hosts, seeds);
+	const bool has_other = handle->home && node_any_up(handle);
 	struct node *first = NULL, *first_new = NULL;
 
+	if (!handle->home)
+		prefer_met(seeds, count);
 	forget_former(handle);
 	for (const struct seed *seed = seeds; seed < seeds + count; seed++) {
 		struct node *found = find_node(handle, seed), *node = found ? found : add_node(handle, seed, now_ns);
@@ -69,7 +87,7 @@ take_seeds(struct slipring *handle, uint64_t now_ns)
 		if (!node || node == handle->home) /* home is being asked all the time */
 			continue;
 		node->known = true;
-		if (seed->is_down)
+		if (seed->is_down || (found && has_other)) /* those that are up have their turn first */
 			continue;
 		node_heard(node);
 		first = first ? first : node;
@@ -86,6 +104,12 @@ take_seeds(struct slipring *handle, uint64_t now_ns)
 	}
 }
 
+static bool
+is_lost(const struct slipring *handle)
+{
+	return !handle->home || handle->heard_ns < handle->lost_ns || !node_any_up(handle);
+}
+
 void
 seed_take(struct slipring *handle, uint64_t now_ns)
 {
@@ -98,7 +122,7 @@ seed_take(struct slipring *handle, uint64_t now_ns)
 	if (state.generation != handle->generation)
 		take_seeds(handle, now_ns);
 	handle->generation = state.generation;
-	handle->lost = !handle->home || !node_any_up(handle);
+	handle->lost = is_lost(handle);
 	handle->chores |= handle->lost;
 }
 
@@ -111,10 +135,9 @@ look_gap_ns(const struct slipring *handle)
 void
 seed_step(struct slipring *handle, uint64_t now_ns)
 {
-	if (handle->home && (!handle->lost || node_any_up(handle))) {
-		handle->lost = false;
+	handle->lost = handle->lost && is_lost(handle);
+	if (!handle->lost)
 		return;
-	}
 	seed_take(handle, now_ns);
 	if (handle->lost)
 		hosts_ask(handle->hosts, now_ns, look_gap_ns(handle));
@@ -164,7 +187,7 @@ list_met(const struct slipring *handle, bool is_down, struct seed *met, uint32_t
 		const struct node *node = handle->nodes[i];
 
 		if (node->reachable && (is_down ? !node_is_up(node) : node->known && node_is_up(node)))
-			met[count++] = (struct seed){ NULL, node->address, node->first_port, is_down };
+			met[count++] = (struct seed){ NULL, node->address, node->first_port, is_down, true };
 	}
 	return count;
 }

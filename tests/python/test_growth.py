@@ -1,5 +1,6 @@
 """Four times as many keys take about four times as long: mget once took 35 s for a million."""
 import ctypes
+import gc
 import os
 import time
 
@@ -31,9 +32,13 @@ def mget_of_the_library(cache, keys):
 
 def timed(call):
     def run(cache, keys):
-        begin = time.process_time()
-        call(cache, keys)
-        return time.process_time() - begin
+        gc.disable()  # a full collection would hit only the larger run
+        try:
+            begin = time.process_time()
+            call(cache, keys)
+            return time.process_time() - begin
+        finally:
+            gc.enable()
     return run
 
 

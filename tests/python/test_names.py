@@ -9,7 +9,7 @@ import sys
 import textwrap
 
 import pytest
-from conftest import ROOT
+from conftest import ROOT, Nodes
 
 from local import preloading
 
@@ -51,9 +51,31 @@ def test_every_address_of_a_name_is_tried(run, start):
             cache.set("key", "value")
             assert [node.host for node in cache.nodes()] == ["127.0.0.4"]
             assert asyncio.run(slipring.asyncio.Cache("cache.test", PORT, timeout=20).get("key")) == b"value"
+            cache.topology()  # forgets the others
+            if (child := os.fork()) == 0:  # its new handle goes straight to the node that works
+                os._exit((cache.get("key"), cache.cluster().failovers) != (b"value", 0))
+            assert os.waitpid(child, 0)[1] == 0
             """)
     finally:
         silent.process.send_signal(signal.SIGCONT)
+
+
+def test_a_name_is_followed_before_each_former_node_was_found_silent(run, start):
+    """As after all pods were replaced. A handle needs over half a second to find a node silent that it has not met."""
+    former = Nodes(16)
+    start("--host", 2, "--port", former.ports[0])
+    try:
+        run(former.ports[0], ["127.0.0.1"], f"""
+            cache = slipring.Cache("cache.test", PORT, timeout=6)
+            cache.topology()
+            pathlib.Path(os.environ["HOST_NAMES"]).write_text("127.0.0.2 cache.test")
+            os.kill({former.process.pid}, {signal.SIGSTOP:d})
+            cache.set("key", "value")
+            assert cache.cluster().member_count == 0
+            """)
+    finally:
+        former.process.send_signal(signal.SIGCONT)
+        former.stop()
 
 
 def test_threads_loops_and_children_need_no_name_server(run, start):

@@ -2,8 +2,9 @@
 
 All greenlets of a thread share one handle, so a thousand of them need no more sockets than one.
 """
-import importlib
 import socket
+import sys
+from functools import lru_cache
 from typing import Any, Callable, MutableMapping, Optional, Type, Union
 
 from ._driver import Driver
@@ -11,11 +12,11 @@ from ._pool import Call, Pool
 
 
 class Gevent:
-    def __init__(self) -> None:
-        self._gevent = importlib.import_module("gevent")
-        self.create_future = importlib.import_module("gevent.event").AsyncResult
-        self.call_later = self._gevent.spawn_later
-        self.hub = self._gevent.get_hub()
+    PACKAGE = "gevent"
+
+    def __init__(self, hub: Any) -> None:
+        import gevent.event
+        self.hub, self.create_future, self.call_later = hub, gevent.event.AsyncResult, gevent.spawn_later
 
     def add_reader(self, fd: int, callback: Callable[[], None]) -> None:
         self._reader = self.hub.loop.io(fd, 1)
@@ -35,10 +36,11 @@ class EventletFuture:
 
 
 class Eventlet:
-    def __init__(self) -> None:
-        self._event = importlib.import_module("eventlet.event").Event
-        self.hub = importlib.import_module("eventlet.hubs").get_hub()
-        self.call_later = self.hub.schedule_call_global
+    PACKAGE = "eventlet.hubs"
+
+    def __init__(self, hub: Any) -> None:
+        import eventlet.event
+        self.hub, self._event, self.call_later = hub, eventlet.event.Event, hub.schedule_call_global
 
     def create_future(self) -> EventletFuture:
         return EventletFuture(self._event())
@@ -58,17 +60,22 @@ class Eventlet:
 Hub = Union[Type[Gevent], Type[Eventlet]]
 
 
+@lru_cache(maxsize=4)
+def _maker_of(socket_class: Any) -> Optional[Hub]:
+    packages = {base.__module__.partition(".")[0] for base in getattr(socket_class, "__mro__", ())}
+    return Gevent if "gevent" in packages else Eventlet if "eventlet" in packages else None
+
+
 def patcher() -> Optional[Hub]:
     """The library that has patched Python's sockets, and so makes other clients cooperative too."""
-    packages = {base.__module__.partition(".")[0] for base in getattr(socket.socket, "__mro__", ())}
-    return Gevent if "gevent" in packages else Eventlet if "eventlet" in packages else None
+    return _maker_of(socket.socket)
 
 
 def run(call: Call, pool: Pool, drivers: MutableMapping[int, Driver], kind: Hub) -> Any:
     """Runs a call while the other greenlets go on. A Timeout or a kill() cancels it."""
-    loop = kind()
+    hub = sys.modules[kind.PACKAGE].get_hub()
     # A watcher that lingered would keep gevent.wait() from returning.
-    driver = drivers.get(id(loop.hub)) or drivers.setdefault(id(loop.hub), Driver(loop, pool, lingers=False))
+    driver = drivers.get(id(hub)) or drivers.setdefault(id(hub), Driver(kind(hub), pool, lingers=False))
     try:
         driver.start(call).wait()
     except BaseException:

@@ -16,7 +16,7 @@ from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, default_key_func
 
 from ._arguments import I64_MAX, I64_MIN
-from ._library import KEY_MAX, TTL_MS_MAX, VALUE_MAX, Op
+from ._library import KEY_MAX, TTL_MS_MAX, VALUE_MAX, Op, Status
 from ._records import Operation
 from .cache import Cache
 from .errors import Exists, NotANumber, NotFound, NotStored, OutOfMemory, Refused, SomeFailed, TooLarge
@@ -182,8 +182,10 @@ class SlipringCache(BaseCache):
             if isinstance(delta, int) and delta in _COUNTERS:
                 try:
                     return self.client.incrby(stored, delta, create=False)
-                except (NotANumber, Refused):  # during a rolling upgrade, a node may not know incrby
-                    pass
+                except (NotANumber, Refused) as error:
+                    # During a rolling upgrade, a node may not know incrby.
+                    if error.status not in (Status.NOT_A_NUMBER, Status.BAD_REQUEST):
+                        raise
             return self._add_here(stored, delta)
         except NotFound:
             raise ValueError(f"Key '{key}' not found") from None
