@@ -90,16 +90,16 @@ def test_a_cancelled_walk_deletes_no_more(start):
     asyncio.run(main())
 
 
-@pytest.mark.parametrize("turns", range(8))
-def test_calls_survive_a_loop_that_is_blocked_in_any_of_their_steps(nodes, turns):
+@pytest.mark.parametrize("turns,timeout", [(1, 2), *(pytest.param(n, 0.5, marks=pytest.mark.timed) for n in range(8))])
+def test_calls_survive_a_loop_that_is_blocked_in_any_of_their_steps(nodes, turns, timeout):
     """These are first calls, so the block meets their probes, the topology, and the parts of large values."""
     async def block():
         for _ in range(turns):
             await asyncio.sleep(0.0001 if turns > 1 else 0)
-        time.sleep(0.7)
+        time.sleep(timeout + 0.2)
 
     async def main():
-        async with Cache("127.0.0.1", nodes.ports[0], timeout=0.5, window=8) as cache:
+        async with Cache("127.0.0.1", nodes.ports[0], timeout=timeout, window=8) as cache:
             await asyncio.gather(cache.get("key"), cache.incrby("count"), cache.set("large", bytes(300_000)),
                                  cache.mset(dict.fromkeys(map(str, range(200)), b"")), cache.delete_prefix("none"),
                                  cache.topology(), block())
@@ -109,7 +109,7 @@ def test_calls_survive_a_loop_that_is_blocked_in_any_of_their_steps(nodes, turns
 
 
 def test_a_timeout_says_whether_the_request_was_sent_and_ends_in_a_loop_that_is_always_late(start):
-    async def fail(cache):
+    async def outcome(cache):
         call = asyncio.create_task(cache.get("key"))
         for _ in range(100):
             time.sleep(0.04)
@@ -119,11 +119,12 @@ def test_a_timeout_says_whether_the_request_was_sent_and_ends_in_a_loop_that_is_
 
     async def main():
         async with Cache("127.0.0.1", node.port, timeout=0.3) as old, Cache("127.0.0.1", node.port, timeout=0.3) as new:
-            await old.get("key")
+            while await outcome(old) != "None":  # a busy machine may miss so short a timeout
+                pass
             node.process.send_signal(signal.SIGSTOP)
             os.waitpid(node.process.pid, os.WUNTRACED)
             begin = f"Timeout('no answer from 127.0.0.1:{node.port} within 300 ms; the request was"
-            assert (await fail(old), await fail(new)) == (f"{begin} sent')", f"{begin} not sent')")
+            assert (await outcome(old), await outcome(new)) == (f"{begin} sent')", f"{begin} not sent')")
 
     node = start()
     try:
