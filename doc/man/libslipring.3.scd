@@ -205,7 +205,8 @@ Values are not encrypted.
 
 ## Memory
 
-A handle takes about 120 KiB. It reserves 1 MiB for receiving, which only large answers touch. It takes for each worker that it talks to about 30 KiB,
+A handle takes about 120 KiB. It reserves 1 MiB for receiving, which only large answers touch. It takes about 30 KiB
+for each worker that it talks to,
 growing with the operations in flight up to 1.6 KiB x _window_, rounded up to a power
 of two. For a cluster it keeps 32 KiB for each owner of a slot, and at most 128 idle workers; it
 talks to no more than 512 at once, and sends other workers' keys through these. Large values in
