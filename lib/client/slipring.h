@@ -12,8 +12,8 @@
  *   operation is refused as SLIPRING_BAD_ARGUMENT, and what is in flight completes in the
  *   parent only. The child may close it, unless another thread was in a call on it at the fork.
  *   A process that is restored from a snapshot should open new handles too (libslipring(3)).
- * Memory: a handle reserves 1 MiB for receiving. It takes 30 KiB per worker that it talks to, growing with the operations
- *   in flight up to window x 1.6 KiB (window: see options), plus at most
+ * Memory: a handle reserves 1 MiB for receiving. It takes 30 KiB per worker that it talks to, growing
+ *   with the operations in flight up to window x 1.6 KiB (window: see options), plus at most
  *   SLIPRING_LARGE_MAX buffers of 1 MiB while values over one frame are on their way.
  *   Of a large cluster it keeps at most 128 idle workers, and talks to 512 at once.
  * Time: timeouts and TTLs say their unit in their name. TTLs are relative.
