@@ -123,7 +123,7 @@ take_fields(struct call *call, size_t index, PyObject *const *fields, Py_ssize_t
 	for (Py_ssize_t i = 0; i < count; i++) {
 		if (i != KEY && i != VALUE)
 			numbers[i] = PyLong_AsUnsignedLongLongMask(fields[i]);
-		if (numbers[i] == UINT64_MAX && PyErr_Occurred())
+		if (PyErr_Occurred())
 			return false;
 	}
 	call->requests[index] = (struct slipring_request){ .op = (enum slipring_op)numbers[OP],
