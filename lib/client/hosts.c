@@ -274,12 +274,17 @@ add_seed(struct seed *seeds, uint32_t *count, const struct seed *seed)
 	return &seeds[(*count)++];
 }
 
-/* One address of each family is most likely one machine. */
-static bool
-names_one_node(const struct answer *answer)
+static struct seed
+seed_of(const struct host *host, uint32_t index)
 {
-	return answer->count == 1 || (answer->count == 2 && endpoint_is_mapped(answer->addresses[0].ip) &&
-	    !endpoint_is_mapped(answer->addresses[1].ip));
+	const struct answer *answer = &host->answer;
+	const bool is_dual = endpoint_is_mapped(answer->addresses[0].ip) &&
+	    !endpoint_is_mapped(answer->addresses[answer->count - 1].ip);
+	/* One address of each family is most likely one machine. */
+	const bool names_one_node = answer->count == (is_dual ? 2 : 1);
+
+	return (struct seed){ .name = index == 0 && names_one_node ? host->name : NULL,
+		.address = answer->addresses[index], .port = host->port, .is_dual = is_dual };
 }
 
 uint32_t
@@ -289,9 +294,11 @@ hosts_seeds(struct hosts *hosts, struct seed seeds[SEEDS_MAX])
 
 	lock();
 	for (const struct host *host = hosts->all; host < hosts->all + hosts->count; host++)
-		for (uint32_t i = 0; i < host->answer.count; i++)
-			add_seed(seeds, &count, &(struct seed){ .address = host->answer.addresses[i],
-			    .port = host->port, .name = i == 0 && names_one_node(&host->answer) ? host->name : NULL });
+		for (uint32_t i = 0; i < host->answer.count; i++) {
+			const struct seed seed = seed_of(host, i);
+
+			add_seed(seeds, &count, &seed);
+		}
 	for (uint32_t i = 0; i < hosts->met_count; i++) {
 		struct seed *seed = add_seed(seeds, &count, &hosts->met[i]);
 

@@ -33,6 +33,7 @@ struct seed {
 	uint16_t port;
 	bool is_down;     /* a handle has found it silent */
 	bool is_met;      /* a handle has told of it */
+	bool is_dual;     /* its name has addresses of both families */
 };
 
 struct hosts_state {

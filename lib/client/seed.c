@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/endpoint.h"
 #include "base/now.h"
 #include "client/handle.h"
 
@@ -70,6 +71,17 @@ prefer_met(struct seed *seeds, uint32_t count)
 		seeds[i].is_down |= has_met && !seeds[i].is_met;
 }
 
+/*
+ * Once one family has worked, the other leads to the same nodes. A write that took it as a detour could not tell
+ * whether its node had restarted before it (restart.h).
+ */
+static bool
+is_second_way(const struct slipring *handle, const struct seed *seed)
+{
+	return seed->is_dual && handle->refresh.learned &&
+	    endpoint_is_mapped(seed->address.ip) != endpoint_is_mapped(handle->home->address.ip);
+}
+
 static void
 take_seeds(struct slipring *handle, uint64_t now_ns)
 {
@@ -82,8 +94,11 @@ take_seeds(struct slipring *handle, uint64_t now_ns)
 		prefer_met(seeds, count);
 	forget_former(handle);
 	for (const struct seed *seed = seeds; seed < seeds + count; seed++) {
-		struct node *found = find_node(handle, seed), *node = found ? found : add_node(handle, seed, now_ns);
+		struct node *found = find_node(handle, seed), *node;
 
+		if (is_second_way(handle, seed))
+			continue;
+		node = found ? found : add_node(handle, seed, now_ns);
 		if (!node || node == handle->home) /* home is being asked all the time */
 			continue;
 		node->known = true;
@@ -187,7 +202,8 @@ list_met(const struct slipring *handle, bool is_down, struct seed *met, uint32_t
 		const struct node *node = handle->nodes[i];
 
 		if (node->reachable && (is_down ? !node_is_up(node) : node->known && node_is_up(node)))
-			met[count++] = (struct seed){ NULL, node->address, node->first_port, is_down, true };
+			met[count++] = (struct seed){ .address = node->address, .port = node->first_port,
+				.is_down = is_down, .is_met = true };
 	}
 	return count;
 }

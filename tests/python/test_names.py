@@ -60,6 +60,23 @@ def test_every_address_of_a_name_is_tried(run, start):
         silent.process.send_signal(signal.SIGCONT)
 
 
+def test_a_silent_node_is_not_sought_by_its_other_family(run, start):
+    """A write that took such a detour could not tell whether a restart came before it, and would end in doubt."""
+    node = start()
+    try:
+        run(node.port, ["::1", "127.0.0.1"], f"""
+            cache = slipring.Cache("cache.test", PORT, timeout=2.5)  # the name is looked up again after 2 s
+            cache.set("key", "value")
+            os.kill({node.process.pid}, {signal.SIGSTOP:d})
+            time.sleep(0.05)
+            with pytest.raises(slipring.Timeout):
+                cache.get("key")
+            assert [node.host for node in cache.nodes()] == ["cache.test"]
+            """)
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+
+
 def test_a_name_is_followed_before_each_former_node_was_found_silent(run, start):
     """As after all pods were replaced. A handle needs over half a second to find a node silent that it has not met."""
     former = Nodes(16)
