@@ -316,7 +316,7 @@ print_report(const struct bench *b)
 
 static const char usage[] =
     "usage: bench_tcp [--protocol resp|memcached] [--connections N] [--pipeline N] [--keys N] [--value BYTES]\n"
-    "                 [--rounds N] [--checksums] [--huge] [--set] [--users] [--load hset|sadd|everyday|large]\n"
+    "                 [--rounds N] [--checksums] [--huge] [--set] [--users] [--load NAME]\n"
     "Times the worker's stages on 32 TCP segments of GETs per round; one line of JSON on stdout.\n"
     "--set: SETs instead, at most 8 in a pipeline.\n"
     "--users: the client is a user with a pattern of keys.\n"

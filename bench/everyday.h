@@ -23,6 +23,7 @@ enum { EVERYDAY_KEYS = 256, EVERYDAY_FILLS = 100 * EVERYDAY_KEYS, EVERYDAY_PIPEL
 
 /* '~' is a blank within a word, and '^' is a tilde. */
 #define EVERYDAY_XADD "XADD stream:# MAXLEN ^ 100 * event done job member:@;"
+#define EVERYDAY_MULTI "MULTI;INCR count:#;HSET hash:# member:@ ?;EXPIRE count:# 1000;EXEC;"
 #define EVERYDAY_LOCK \
 	"if~redis.call('get',KEYS[1])==ARGV[1]~then~return~redis.call('del',KEYS[1])~end~" \
 	"return~redis.call('set',KEYS[1],ARGV[1],'NX','PX',ARGV[2])"
@@ -39,6 +40,11 @@ everyday_find(const char *name)
 	static const struct everyday_load loads[] = {
 		{ "hset", EVERYDAY_SMALL_KEYS, { "HSET hash:# member:@ ?;" } },
 		{ "sadd", EVERYDAY_SMALL_KEYS, { "SREM set:# member:@;SADD set:# member:@;" } },
+		{ "hget", EVERYDAY_SMALL_KEYS, { "HGET hash:# member:@;" } },
+		{ "large-reads", EVERYDAY_ONE_KEY, { "HGET hash:# member:@;SISMEMBER set:# member:@;" } },
+		{ "incr", EVERYDAY_SMALL_KEYS, { "INCR count:#;" } },
+		{ "lock", EVERYDAY_SMALL_KEYS, { "EVALSHA $ 1 lock:# owner 30000;" } },
+		{ "multi", EVERYDAY_SMALL_KEYS, { EVERYDAY_MULTI } },
 		{ "everyday", EVERYDAY_ALL_KEYS, { "HSET hash:# member:@ ?;",
 		    "HSET hash:# member:@ ? member:000001 value;",
 		    "HGET hash:# member:@;", "HGET hash:# member:@;", "HGETALL hash:#;",
@@ -48,7 +54,7 @@ everyday_find(const char *name)
 		    "RPUSH queue:# member:@;LPOP queue:#;", "ZSCORE zset:# member:@;", "ZADD zset:# ? member:@;",
 		    "ZINCRBY zset:# 7 member:@;", "ZRANGE zset:# 0 4 WITHSCORES;", "INCR count:#;", "INCR count:#;",
 		    "GET count:#;SET text:# value:? EX 1000;", "EVALSHA $ 1 lock:# owner 30000;",
-		    "MULTI;INCR count:#;HSET hash:# member:@ ?;EXPIRE count:# 1000;EXEC;" } },
+		    EVERYDAY_MULTI } },
 		{ "large", EVERYDAY_ONE_KEY, { "HSET hash:# member:@ ?;", "HGET hash:# member:@;",
 		    "HDEL hash:# member:@;HINCRBY hash:# member:@ 1;", "SISMEMBER set:# member:@;",
 		    "SREM set:# member:@;SADD set:# member:@;", "LPUSH list:# member:@;RPOP list:#;",

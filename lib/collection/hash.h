@@ -24,6 +24,16 @@ bool hash_next_string(struct view *rest, struct view *string);
 /* The same for a field. */
 bool hash_next(struct view *rest, struct view *name, struct view *value);
 uint32_t hash_count(struct view hash);
+
+/* Whether a value begins with a field, as every stored hash does. */
+static inline bool
+hash_has_field(struct view value)
+{
+	struct view name, content;
+
+	return hash_next(&value, &name, &content);
+}
+
 /* Whether all bytes are fields, exactly as hash_put_string() writes them. Then a reply may copy them. */
 bool hash_is_canonical(struct view hash);
 

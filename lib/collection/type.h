@@ -90,6 +90,8 @@ type_of(uint32_t client_flags, struct view value)
 		return tree_is_head(client_flags, value) ? type : TYPE_STRING;
 	if (type_has(type, TRAIT_PACKED) && !packed_is_valid(value, type_has(type, TRAIT_SCORES)))
 		return TYPE_STRING;
+	if (type == TYPE_HASH && !hash_has_field(value))
+		return TYPE_STRING;
 	return type_has(type, TRAIT_IDS) && !value_is_stream(client_flags, value) ? TYPE_STRING : type;
 }
 

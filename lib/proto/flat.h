@@ -5,8 +5,8 @@
  *   not know of pages. A key without pages is read as ever, on any worker.
  * Request: GET or GAT with REQUEST_FLAT, and one of these wishes in `client_flags`. Every GET and GAT of the native
  *   protocol wants FLAT_WHOLE.
- * A read of a hash also names its command in `offset`. If its fields do not fit into a flat value, the owner
- *   composes the whole reply. That response has FLAT_REPLY_FLAGS, and may go on in parts (part.h).
+ * Only release 0.4.0 sends the wishes from FLAT_FIELD on, and names its command in `offset`. If the fields do not fit
+ *   into a flat value, the owner composes the whole reply. That response has FLAT_REPLY_FLAGS, and may go on in parts.
  * META with REQUEST_FLAT gets the bytes that the pages take as its `number`, if the key has any.
  * Threads: any. Memory: none.
  */
@@ -53,13 +53,6 @@ static inline bool
 flat_reads_resp3(const struct request *request)
 {
 	return request->offset & FLAT_READS_RESP3;
-}
-
-static inline bool
-response_is_flat_reply(const struct response *response)
-{
-	return __builtin_expect(response->client_flags == FLAT_REPLY_FLAGS, 0) && response->status == OP_STATUS_OK &&
-	    response->version == 0;
 }
 
 static inline void

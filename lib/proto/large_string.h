@@ -3,7 +3,7 @@
  *
  * Reading: the owner answers a plain GET, a GAT, and a write with REQUEST_OLD without the bytes. The response has
  *   STRING_HEAD_FLAGS, the string's length as `total_len`, and an empty value. Its `offset` bytes follow in parts
- *   (part.h). On a nested connection they leave a gap in the reply, which the owner fills by `number`.
+ *   (part.h).
  *   A GET may name a range, and gets only that. A short one is the response's value.
  *   A memcached client's read has REQUEST_MAY_PAGE. Its response keeps the client's flags and the usual `offset`, and
  *   all `total_len` bytes follow.

@@ -63,6 +63,7 @@ enum request_flag {
 	REQUEST_REPLACE = 2,   /* SET, UPLOAD_COMMIT, SIGNED INCR only when present */
 	REQUEST_CAS = 4,       /* only when the version is `version` */
 	REQUEST_CREATE = 8,    /* INCR, DECR: create from `initial` when missing */
+	REQUEST_AS_READ = REQUEST_CREATE, /* QUERY: it is routed like a GET, if its key has no pages */
 	REQUEST_RANGE = 16,    /* GET: from `offset` of `version` */
 	REQUEST_ONCE = 32,     /* (client, sequence) names this write: at most once */
 	REQUEST_FOREIGN = 64,  /* serve: belongs to another worker, mailed; no response here */
@@ -215,6 +216,19 @@ struct request {
 		struct long_text *text; /* that has a value longer than VALUE_LEN_MAX; NULL: a block has it */
 	};
 };
+
+static inline bool
+request_is_handled_read(const struct request *request)
+{
+	return request->op == OP_QUERY && (request->flags & REQUEST_AS_READ);
+}
+
+/* Whether it looks at one key and changes nothing, and any worker may try to run it. */
+static inline bool
+request_is_read(const struct request *request)
+{
+	return op_is_read(request->op) || request_is_handled_read(request);
+}
 
 static inline bool
 request_is_durable(const struct request *request)

@@ -25,8 +25,6 @@ login_user(const struct acl *acl, const struct stream_login *login)
 static inline const struct acl_user *
 stream_user(const struct stream_facts *facts)
 {
-	if (facts->script_user != 0)
-		return facts->acl ? acl_active_user(facts->acl, facts->script_user) : &acl_nobody;
 	return facts->acl ? login_user(facts->acl, facts->client->login) : &acl_everybody;
 }
 
@@ -35,6 +33,13 @@ static inline uint64_t
 delegated_user_id(const struct acl_user *user)
 {
 	return user->is_unrestricted ? 0 : user->is_on ? user->id : ACL_NOBODY_ID;
+}
+
+/* The reverse, at the owner. */
+static inline const struct acl_user *
+delegated_user(const struct acl *acl, uint64_t id)
+{
+	return id == 0 ? &acl_everybody : acl ? acl_active_user(acl, id) : &acl_nobody;
 }
 
 static inline uint64_t

@@ -101,7 +101,7 @@ struct stream_usage {
 };
 
 /* Which commands may run although they cannot be atomic; in the order of the setting resp.non_atomic. */
-enum non_atomic { NON_ATOMIC_PLAIN = 0, NON_ATOMIC_ALL, NON_ATOMIC_NONE };
+enum non_atomic { NON_ATOMIC_COMMANDS = 0, NON_ATOMIC_PLAIN, NON_ATOMIC_NONE };
 
 /* What SELECT accepts. */
 struct database_rules {
@@ -114,12 +114,6 @@ database_number(const struct database_rules *rules, uint8_t database)
 {
 	return database == 0 ? rules->alias : database;
 }
-
-/* The table under which a node of a cluster runs a step, as a cursor shows it (walk.h). Zero on a single node. */
-struct stream_leading {
-	uint64_t epoch, leaders_epoch; /* as in ring_snapshot */
-	uint16_t member;               /* the node's index */
-};
 
 struct stream_facts {
 	/* the node; set once */
@@ -154,18 +148,13 @@ struct stream_facts {
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct acl *acl;              /* of the node; NULL: it has no users file */
-	uint64_t script_user;         /* on a nested connection: the id of its user; 0: it may do everything */
 	struct script_cache *scripts; /* of the node */
-	bool scripts_off;       /* no Lua runs here */
+	bool scripts_off;       /* only the node's own scripts run (resp/script_text.h) */
 	struct pubsub *pubsub;  /* of this worker; NULL: there is none */
 	struct waiters *waiters; /* likewise */
 	struct long_texts *texts; /* likewise */
 	uint32_t text_len_max;    /* of a command or transaction that needs one */
 	uint32_t item_len_max;    /* of the values of memcached clients; 0: VALUE_LEN_MAX */
-	struct resp_gaps *gaps;   /* on a nested connection (resp/delegate/nested.h) */
-	struct collected *collected; /* on a nested connection: takes its messages; NULL: nobody would */
-	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */
-	struct stream_leading leading; /* on a nested connection */
 	/* Sets the store's budget (store_resize). NULL: that is not possible. */
 	bool (*resize)(const struct stream_facts *facts, uint64_t memory_bytes);
 	uint32_t idle_timeout_s;  /* of connections; 0: none */

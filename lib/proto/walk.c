@@ -16,19 +16,23 @@ _Static_assert(WORKER_MAX <= SHARD_MASK + 1 && RING_MEMBERS_MAX <= MEMBER_MASK +
 _Static_assert(EPOCH_SHIFT + WALK_EPOCH_BITS <= 53, "a double holds a cursor exactly");
 
 struct walk
-walk_of_cursor(uint64_t cursor, const struct stream_leading *leading)
+walk_of_cursor(uint64_t cursor)
 {
-	const struct walk walk = { .position = cursor & POSITION_MASK, .shard = cursor >> SHARD_SHIFT & SHARD_MASK,
+	return (struct walk){ .position = cursor & POSITION_MASK, .shard = cursor >> SHARD_SHIFT & SHARD_MASK,
 		.member = cursor >> MEMBER_SHIFT & MEMBER_MASK, .epoch = cursor >> EPOCH_SHIFT & EPOCH_MASK,
 		.started = cursor != 0 };
-	bool is_valid;
+}
 
-	if (leading->epoch == 0)
-		return walk;
-	is_valid = walk.member == leading->member &&
-	    ((leading->epoch - walk.epoch) & EPOCH_MASK) <= leading->epoch - leading->leaders_epoch;
-	return (struct walk){ .position = is_valid ? walk.position : 0, .member = leading->member & MEMBER_MASK,
-		.epoch = leading->epoch & EPOCH_MASK, .started = true };
+struct walk
+walk_in_step(uint64_t cursor, const struct ring_snapshot *ring, uint16_t self)
+{
+	const struct walk walk = walk_of_cursor(cursor);
+	const uint64_t epoch = ring->topology.epoch;
+	const uint16_t member = ring->topology.members[self].index;
+	const bool is_valid = walk.member == member && ((epoch - walk.epoch) & EPOCH_MASK) <= epoch - ring->leaders_epoch;
+
+	return (struct walk){ .position = is_valid ? walk.position : 0, .member = member & MEMBER_MASK,
+		.epoch = epoch & EPOCH_MASK, .started = true };
 }
 
 uint64_t

@@ -45,11 +45,13 @@ enum walk_step {
 	WALK_TIMEOUT,
 };
 
+/* Cursor 0 is the start. Any other number is accepted, too. */
+struct walk walk_of_cursor(uint64_t cursor);
 /*
- * Cursor 0 is the start. Any other number is accepted, too. A step has no ring, but its cursors must suit a SCAN
- * outside it, and must not continue at a position of another leader's table. So `leading` takes the ring's place there.
+ * The same for a step at the only leader, which has this position in the ring. Its cursors must suit a SCAN outside it,
+ * and must not continue at a position of another leader's table.
  */
-struct walk walk_of_cursor(uint64_t cursor, const struct stream_leading *leading);
+struct walk walk_in_step(uint64_t cursor, const struct ring_snapshot *ring, uint16_t self);
 uint64_t walk_cursor(const struct walk *walk);
 
 /* Makes `request`, an OP_KEYS, ask for the next page. `facts` may be NULL for a single node, here and below. */

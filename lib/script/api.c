@@ -4,13 +4,9 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "base/shortest.h"
-
 enum { WORK_PER_ARGUMENT = 32, WORK_PER_DOUBLE = 256, WORK_PER_HASHED_BYTE = 4 };
 enum { LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE, LOG_WARNING };
 enum { REPL_NONE, REPL_AOF, REPL_REPLICA, REPL_ALL };
-
-static const char too_large[] = "ERR command is too large: 2031616 bytes at most";
 
 static int
 raise_error(lua_State *lua, const char *text)
@@ -22,67 +18,50 @@ raise_error(lua_State *lua, const char *text)
 /* --- commands --------------------------------------------------------------------------------- */
 
 /* All digits that the number needs, where tostring() gives 14. The sum turns -0 into 0, which is an integer. */
-static void
-put_number(lua_State *lua, struct writer *out, double number)
+static struct view
+number_text(lua_State *lua, double number, char text[SHORTEST_LEN_MAX])
 {
-	char text[SHORTEST_LEN_MAX];
-
 	if (fabs(number) >= 1e17 || number != floor(number))
 		meter_charge(lua, WORK_PER_DOUBLE);
 	if (isnan(number) && signbit(number)) /* Redis shows this sign in arguments, but not in replies */
-		resp_write_bulk(out, view_text("-nan"));
-	else
-		resp_write_bulk(out, view_of(text, shortest_compose(number + 0.0, text)));
+		return view_text("-nan");
+	return view_of(text, shortest_compose(number + 0.0, text));
 }
 
-/* A command that is too long for the interpreter's own buffer counts as the script's memory. */
-static struct writer
-take_call_room(lua_State *lua, int count)
+/* Describes the function's arguments in vm->args, which refer to the stack. Returns NULL or an error. */
+static const char *
+read_arguments(lua_State *lua)
 {
 	struct script_vm *vm = vm_of(lua);
-	uint64_t len = RESP_HEAD_LEN_MAX;
-
-	for (int i = 1; i <= count; i++)
-		len += RESP_HEAD_LEN_MAX + 2 +
-		    (lua_type(lua, i) == LUA_TSTRING ? lua_objlen(lua, i) : SHORTEST_LEN_MAX);
-	if (len <= RESP_COMMAND_MAX)
-		return writer_of(vm->call_text, RESP_COMMAND_MAX);
-	len = len < LONG_TEXT_MAX ? len : LONG_TEXT_MAX;
-	if (len > vm->long_call_size) {
-		vm->long_call_text = meter_allocate(vm, vm->long_call_text, vm->long_call_size, 0);
-		vm->long_call_size = 0;
-		vm->long_call_text = meter_allocate(vm, NULL, 0, len);
-		if (!vm->long_call_text)
-			meter_stop(lua, vm->run->allowance->left < 0 ? STEP_LIMIT_WORK : STEP_LIMIT_MEMORY);
-		vm->long_call_size = len;
-	}
-	return writer_of(vm->long_call_text, len);
-}
-
-/* Writes the arguments as a command. Returns NULL or an error. */
-static const char *
-compose_command(lua_State *lua, struct view *text)
-{
-	const int count = lua_gettop(lua);
-	struct writer out = take_call_room(lua, count);
-	const uint8_t *start = out.at;
+	const uint32_t count = (uint32_t)lua_gettop(lua);
+	struct resp_args *args = &vm->args;
+	char (*numbers)[SHORTEST_LEN_MAX] = vm->numbers;
+	struct view *all = args->at;
 
 	if (count == 0)
 		return "ERR Please specify at least one argument for this redis lib call";
-	resp_write_head(&out, '*', count);
-	for (int i = 1; i <= count; i++) {
-		int type = lua_type(lua, i);
-
-		if (type == LUA_TNUMBER)
-			put_number(lua, &out, lua_tonumber(lua, i));
-		else if (type == LUA_TSTRING)
-			resp_write_bulk(&out, vm_string(lua, i));
-		else
-			return "ERR Lua redis lib command arguments must be strings or integers";
+	meter_charge(lua, (int64_t)count * WORK_PER_ARGUMENT);
+	if (count > RESP_ARGS_HELD) {
+		all = lua_newuserdata(lua, count * (sizeof *all + sizeof *numbers));
+		numbers = (void *)(all + count);
 	}
-	*text = view_of(start, (uint32_t)(out.at - start));
-	meter_charge(lua, count * WORK_PER_ARGUMENT + text->len / 8);
-	return out.failed ? too_large : NULL;
+	args->longest = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		const int type = lua_type(lua, (int)i + 1);
+
+		if (type != LUA_TNUMBER && type != LUA_TSTRING)
+			return "ERR Lua redis lib command arguments must be strings or integers";
+		all[i] = type == LUA_TSTRING ? vm_string(lua, (int)i + 1) :
+		    number_text(lua, lua_tonumber(lua, (int)i + 1), numbers[i]);
+		args->longest = all[i].len > args->longest ? all[i].len : args->longest;
+	}
+	if (count > RESP_ARGS_HELD)
+		memcpy(args->at, all, sizeof args->at);
+	args->count = count;
+	args->held = count < RESP_ARGS_HELD ? count : RESP_ARGS_HELD;
+	args->all = all;
+	args->is_inline = true;
+	return NULL;
 }
 
 /* Pushes the reply, and returns whether it is an error. */
@@ -90,18 +69,16 @@ static bool
 execute_command(lua_State *lua)
 {
 	struct script_vm *vm = vm_of(lua);
-	struct script_call call = { .resp3 = vm->resp3, .read_only = vm->read_only };
-	const char *error = compose_command(lua, &call.text);
+	struct script_call call = { .args = &vm->args, .resp3 = vm->resp3, .read_only = vm->read_only };
+	const char *error = read_arguments(lua);
 
+	if (!error && !vm->run->execute(vm->run->context, &call))
+		meter_stop(lua, STEP_LIMIT_WRITES);
 	lua_settop(lua, 0);
-	if (error == too_large) /* the script may have deleted what it tries to store */
-		meter_stop(lua, STEP_LIMIT_COMMAND);
 	if (error) {
 		convert_push_error(lua, view_text(error));
 		return true;
 	}
-	if (!vm->run->execute(vm->run->context, &call))
-		meter_stop(lua, STEP_LIMIT_WRITES);
 	convert_from_reply(lua, call.reply);
 	return call.reply.data[0] == '-';
 }
@@ -122,19 +99,16 @@ api_pcall(lua_State *lua)
 static int
 api_acl_check_cmd(lua_State *lua)
 {
-	const struct script_run *run = vm_of(lua)->run;
-	struct view text, names[2] = { 0 };
-	const char *error = compose_command(lua, &text);
-	const struct resp_command *container;
-	uint32_t count = lua_gettop(lua) < 2 ? 1 : 2;
+	const struct script_vm *vm = vm_of(lua);
+	const char *error = read_arguments(lua);
+	const struct resp_command *container, *command;
 
 	if (error)
 		return raise_error(lua, error);
-	for (uint32_t i = 0; i < count; i++)
-		names[i] = vm_string(lua, (int)i + 1);
-	if (!resp_command_find(names, count, &container))
+	command = resp_command_find(vm->args.at, vm->args.held, &container);
+	if (!command)
 		return raise_error(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
-	lua_pushboolean(lua, !run->permits || run->permits(run->context, text));
+	lua_pushboolean(lua, !vm->run->permits || vm->run->permits(vm->run->context, command, &vm->args));
 	return 1;
 }
 

@@ -64,6 +64,7 @@ push_function(lua_State *lua, const struct script_run *run, const struct shebang
 {
 	const struct resp_eval *eval = &run->eval;
 	struct view text = view_after(eval->text, shebang->len);
+	enum resp_reply_code refusal;
 
 	lua_pushlstring(lua, (const char *)eval->digest.data, eval->digest.len);
 	lua_pushvalue(lua, -1);
@@ -71,8 +72,8 @@ push_function(lua_State *lua, const struct script_run *run, const struct shebang
 	if (lua_isfunction(lua, -1))
 		return true;
 	lua_pop(lua, 1);
-	if (eval->lacks_text && !(text = run->fetch_text(run->context, eval->digest)).data) {
-		convert_put_line(run->reply, '-', resp_reply_text(RESP_REPLY_NO_SCRIPT) + 1);
+	if (eval->lacks_text && (refusal = run->fetch_text(run->context, eval->digest, &text)) != RESP_REPLY_COMPOSED) {
+		convert_put_line(run->reply, '-', resp_reply_text(refusal) + 1);
 		return false;
 	}
 	if (!compile(lua, text)) {
@@ -221,15 +222,7 @@ open_interpreter(struct script_vm *vm)
 struct script_vm *
 script_create(void)
 {
-	struct script_vm *vm = calloc(1, sizeof *vm);
-
-	if (!vm)
-		return NULL;
-	vm->call_text = malloc(RESP_COMMAND_MAX);
-	if (vm->call_text)
-		return vm;
-	script_destroy(vm);
-	return NULL;
+	return calloc(1, sizeof(struct script_vm));
 }
 
 void
@@ -238,7 +231,6 @@ script_destroy(struct script_vm *vm)
 	if (!vm)
 		return;
 	close_interpreter(vm);
-	free(vm->call_text);
 	free(vm);
 }
 
@@ -258,9 +250,6 @@ script_run(struct script_vm *vm, const struct script_run *run)
 	status = lua_pcall(vm->lua, 0, 0, 0);
 	lua_settop(vm->lua, 0);
 	vm->run = NULL;
-	if (vm->long_call_text)
-		vm->long_call_text = meter_allocate(vm, vm->long_call_text, vm->long_call_size, 0);
-	vm->long_call_size = 0;
 	/* Outside the script's own call, only a limit or malloc() raises an error. */
 	if (vm->limit == STEP_WITHIN_LIMITS && (status != 0 || run->reply->failed))
 		vm->limit = status != 0 ? STEP_LIMIT_MEMORY : STEP_LIMIT_REPLY;

@@ -20,7 +20,7 @@ enum { SCRIPT_KEPT_MAX = 4 << 20 };
 
 /* A command of a script. */
 struct script_call {
-	struct view text; /* a RESP array */
+	const struct resp_args *args;
 	bool resp3, read_only;
 	struct view reply; /* set by `execute`; it lasts until the next command */
 };
@@ -37,9 +37,9 @@ struct script_run {
 	/* Executes a command. Returns false to end the script. */
 	bool (*execute)(void *context, struct script_call *call);
 	/* Whether the script's user may run a command. NULL: it may. */
-	bool (*permits)(void *context, struct view text);
-	/* With eval.lacks_text, for a script that must be compiled. `data` is NULL if it is not known any more. */
-	struct view (*fetch_text)(void *context, struct view digest);
+	bool (*permits)(void *context, const struct resp_command *command, const struct resp_args *args);
+	/* With eval.lacks_text, for a script that must be compiled. Returns COMPOSED, or the script's reply. */
+	enum resp_reply_code (*fetch_text)(void *context, struct view digest, struct view *text);
 	void *context;
 };
 

@@ -10,6 +10,7 @@
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lua.h>
 
+#include "base/shortest.h"
 #include "proto/resp/writing.h"
 #include "script/script.h"
 
@@ -46,9 +47,8 @@ struct script_vm {
 	uint32_t identities;          /* that tostring() has given out */
 	uint64_t random;
 	bool has_set_json;            /* a run has changed a setting of cjson */
-	uint8_t *call_text;
-	uint8_t *long_call_text;      /* until the end of the run */
-	size_t long_call_size;
+	struct resp_args args;        /* of the command that is called */
+	char numbers[RESP_ARGS_HELD][SHORTEST_LEN_MAX]; /* the texts of those that are numbers */
 	uint32_t read_only_count;
 	const void *read_only_tables[READ_ONLY_TABLES_MAX];
 };

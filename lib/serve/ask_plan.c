@@ -64,6 +64,21 @@ add_reads_before_flush(const struct serve *serve, struct plan *plan, const struc
 	}
 }
 
+/* Only the owner reads pages. To find that out while the pass runs would cost it another round. */
+static ON_WORKER bool
+has_foreign_pages(const struct serve *serve, const struct request *request)
+{
+	struct lookup lookup = { .key = request->key, .shard = serve_owner(serve, request->slot) };
+	const struct item *item;
+	uint64_t expired;
+
+	if (lookup.shard == serve->config.worker || !serve->meets_foreign_pages)
+		return false;
+	lookup.digest = store_digest(serve->config.store, request->key);
+	store_find(serve->config.store, &serve->now, &lookup, 1, &item, &expired);
+	return item && item_is_head(item);
+}
+
 bool
 plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all,
     struct plan *plan)
@@ -88,7 +103,9 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 			foreign |= (uint64_t)(route.to == ROUTE_NODE) << i;
 			if (missing >> i & 1)
 				route = (struct route){ .to = ROUTE_NODE };
-			if (route.to == ROUTE_ANY && op_is_read(request->op))
+			if (route.to == ROUTE_ANY && request->op == OP_QUERY && has_foreign_pages(serve, request))
+				route = route_to_worker(serve_owner(serve, request->slot));
+			if (route.to == ROUTE_ANY && request_is_read(request))
 				plan->reads |= 1ull << i;
 			else if (request->op == OP_FLUSH)
 				add_reads_before_flush(serve, plan, requests);

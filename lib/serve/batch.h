@@ -51,6 +51,22 @@ digest_keys(const struct store *store, struct request *requests, uint32_t n)
 	}
 }
 
+/* The same for lookups. */
+static inline void
+digest_lookups(const struct store *store, struct lookup *lookups, uint32_t n)
+{
+	struct lookup *at = lookups, *end = at + n;
+	uint64_t digests[4];
+
+	for (; end - at >= 4; at += 4) {
+		store_digest_four(store, (struct view[]){ at[0].key, at[1].key, at[2].key, at[3].key }, digests);
+		for (int i = 0; i < 4; i++)
+			at[i].digest = digests[i];
+	}
+	for (; at < end; at++)
+		at->digest = store_digest(store, at->key);
+}
+
 /*
  * The lookup has brought in an item's head; its value is copied when the whole burst
  * has run. A few lines more hold most values, and the hardware sees long copies coming.

@@ -62,6 +62,16 @@ flush_execute(struct serve *serve, const struct now *now, const struct request *
 	return status;
 }
 
+enum op_status
+flush_in_step(struct serve *serve, const struct now *now, struct write_set *writes)
+{
+	CHECK(!serve->config.ring);
+	if (serve->log_failed)
+		return OP_STATUS_DISK_FAILED;
+	return write_set_commit_flushes(writes, serve->config.store, serve->config.worker, now) ? OP_STATUS_OK :
+	    OP_STATUS_BUSY_WRITE_BACKLOG;
+}
+
 /* The node's own deadline also applies to the slots that it is still taking over. */
 static ON_WORKER void __attribute__((noinline, cold))
 expire_deadlines(struct serve *serve, const struct now *now)

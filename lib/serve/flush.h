@@ -12,6 +12,7 @@
 #define SERVE_FLUSH_H
 
 #include "serve/state.h"
+#include "store/write_set.h"
 
 /*
  * Flushes at the request's expiry; 0 or a past time means now. `epoch` is the epoch in which the other nodes have
@@ -23,6 +24,8 @@ enum op_status flush_execute(struct serve *serve, const struct now *now, const s
 /* The same for a client's request in a frame. */
 void flush_answer(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct response *response) ON_WORKER;
+/* Carries out the flushes of a single node's prepared write set, which must then be committed, unless this fails. */
+enum op_status flush_in_step(struct serve *serve, const struct now *now, struct write_set *writes) ON_WORKER;
 /* What a delayed flush removes. */
 #define FLUSH_DELAYED_SCOPE scope_of_database(0)
 /* Before the requests of each burst: carries out the delayed flushes whose time has come. */

@@ -92,7 +92,7 @@ void
 level_set_reads(enum level level, struct request *requests, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++)
-		if (op_is_read(requests[i].op) && request_level(&requests[i]) == LEVEL_DEFAULT)
+		if (request_is_read(&requests[i]) && request_level(&requests[i]) == LEVEL_DEFAULT)
 			requests[i].flags |= level_flags(level);
 }
 

@@ -64,6 +64,19 @@ void read_describe_head(const struct item *item, struct response *response);
 uint32_t read_idle_s(const struct now *now, const struct item *item);
 /* Notes the time of a read, if the item has room for it. */
 void read_note(const struct now *now, const struct item *item);
+
+/* Counts a handler's read of an item, or its miss. */
+static inline void
+read_use(struct read_tally *tally, const struct now *now, const struct item *item)
+{
+	tally->gets++;
+	if (!item)
+		return;
+	tally->hits++;
+	item_read(item);
+	read_note(now, item);
+}
+
 /* Behind respond_item: tells what REQUEST_MEMCACHED asks for, and then notes the read. */
 void read_for_memcached(const struct now *now, const struct request *request, const struct item *item, struct response *response);
 

@@ -34,7 +34,7 @@ repair_misses(const struct serve *serve, struct request *requests, uint32_t coun
 	for (uint32_t i = 0; i < count; i++) {
 		if (op_is_write(requests[i].op) && !writes)
 			return 0;
-		if (!op_is_read(requests[i].op) || !op_has_key(requests[i].op))
+		if (!request_is_read(&requests[i]) || !op_has_key(requests[i].op))
 			continue;
 		route_find_slot(&requests[i]);
 		if (route_is_ours(serve, requests[i].slot) && is_missing(serve, &requests[i]))

@@ -75,7 +75,7 @@ replica_choose(const struct serve *serve, struct request *requests, uint64_t for
 		struct request *request = &requests[__builtin_ctzll(left)];
 		enum counter verdict;
 
-		if (!op_is_read(request->op) || (request->flags & REQUEST_FOR_LEADER))
+		if (!request_is_read(request) || (request->flags & REQUEST_FOR_LEADER))
 			continue;
 		verdict = may_stay ? judge_request(serve, request) : COUNTER_FORWARDED_READS_IN_ORDER;
 		if (verdict == STAYS)
@@ -110,7 +110,8 @@ judge_key(const struct serve *serve, const struct request *request, struct repli
 	    serve->now.mono_ns >= atomic_load_explicit(&leader->granted_ns, memory_order_acquire))
 		return COUNTER_FORWARDED_READS_NOT_READY;
 	*margin_ms = atomic_load_explicit(&leader->margin_ms, memory_order_relaxed);
-	return replica_is_committed(leader, mark) ? STAYS : COUNTER_FORWARDED_READS_IN_DOUBT;
+	return replica_is_committed(leader, mark) ||
+	    (request->op == OP_QUERY && MUTATED(&serve->config, HANDLER_READS_IN_DOUBT)) ? STAYS : COUNTER_FORWARDED_READS_IN_DOUBT;
 }
 
 static bool
@@ -177,16 +178,9 @@ static ON_WORKER void
 find_items(const struct serve *serve, struct attempts *attempts)
 {
 	const struct store *store = serve->config.store;
-	struct lookup *at = attempts->lookups, *end = at + attempts->count;
-	uint64_t digests[4], expired;
+	uint64_t expired;
 
-	for (; end - at >= 4; at += 4) {
-		store_digest_four(store, (struct view[]){ at[0].key, at[1].key, at[2].key, at[3].key }, digests);
-		for (int i = 0; i < 4; i++)
-			at[i].digest = digests[i];
-	}
-	for (; at < end; at++)
-		at->digest = store_digest(store, at->key);
+	digest_lookups(store, attempts->lookups, attempts->count);
 	for (uint32_t first = 0; first < attempts->count; first += LOOKUP_BATCH_MAX) {
 		const uint32_t left = attempts->count - first;
 
@@ -234,7 +228,7 @@ void
 replica_count_read(struct serve *serve, const struct request *request)
 {
 	serve_count(serve, COUNTER_REPLICA_READS);
-	if (request->item && request->op == OP_GET && !(request->flags & REQUEST_NO_BUMP))
+	if (request->item && (request->op == OP_GET || request->op == OP_QUERY) && !(request->flags & REQUEST_NO_BUMP))
 		hot_keys_note_read(serve, request->item, request->slot);
 }
 

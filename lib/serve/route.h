@@ -14,7 +14,8 @@
  *   LOCAL, DONE                  any worker
  *
  *   A slot is this node's if the table names it as the slot's executor (ring_executor). A node by itself has all slots.
- *   Some askers have rules of their own (enum route_asker). A read of level all goes to the slot's worker (level.h).
+ *   Some askers have rules of their own (enum route_asker). A QUERY with REQUEST_AS_READ counts as a READ.
+ *   A read of level all goes to the slot's worker (level.h).
  *   A read for another node may stay here after all, if this node is a replica (replica_read.h).
  *
  * Two halves: route_node says which node, and route_worker which worker of this node. Connections call route_of, which is both.
@@ -167,7 +168,8 @@ route_is_for_owner(enum op op)
 static inline struct route
 route_worker(const struct serve *serve, const struct request *request)
 {
-	if (!route_is_for_owner(request->op) && (request->flags & REQUEST_LEVEL) != REQUEST_LEVEL)
+	if ((!route_is_for_owner(request->op) || request_is_read(request)) &&
+	    (request->flags & REQUEST_LEVEL) != REQUEST_LEVEL)
 		return (struct route){ .to = ROUTE_ANY };
 	if ((request->flags & REQUEST_TRUST_SLOT) && op_has_key(request->op) && slot_of_key(request->key) != request->slot)
 		return route_nobody(OP_STATUS_WRONG_SLOT);

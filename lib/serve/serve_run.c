@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/mutation.h"
 #include "proto/peer/feature.h"
 #include "proto/step.h"
 #include "ring/slot.h"
@@ -79,7 +80,7 @@ prepare(struct run *run, struct request *request, uint32_t *owner)
 		request->slot = serve_has_one_writer(run->serve) ? 0 : slot_of_key(request->key);
 	*owner = serve_owner(run->serve, request->slot);
 	run->mis_steered += *owner != worker;
-	if (op_is_read(request->op))
+	if (request_is_read(request))
 		return true;
 	if (*owner != worker)
 		return false;
@@ -650,11 +651,17 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 	    !read_kept_version(run->serve, run->now, request, *item, response);
 }
 
+static inline bool
+needs_second_look(const struct run *run, const struct request *request, const struct item *item)
+{
+	return __builtin_expect(!item ||
+	    (run->written | run->mailed | run->careful | (request->flags & REQUEST_LEVEL)) != 0, 0);
+}
+
 static ON_WORKER void
 run_read(struct run *run, struct request *request, uint32_t place, const struct item *item, struct response *response)
 {
-	if (__builtin_expect(!item || (run->written | run->mailed | run->careful | (request->flags & REQUEST_LEVEL)) != 0, 0) &&
-	    !read_again(run, request, &item, response))
+	if (needs_second_look(run, request, item) && !read_again(run, request, &item, response))
 		return;
 	if (item_has_options(item) && tree_has_flags(item_client_flags(item)) &&
 	    read_pages(run, request, place, item, response))
@@ -669,6 +676,33 @@ run_read(struct run *run, struct request *request, uint32_t place, const struct 
 	if (request_wants_frequency(request))
 		response->number += hot_key_frequency(run->serve->insight->hot, run->serve->config.worker_count,
 		    run->now->mono_ns, request->key);
+}
+
+/* A read of one collection by its handler. Only the owner reads pages, because they change in place. */
+static ON_WORKER void __attribute__((noinline))
+run_handled_read(struct run *run, struct request *request, uint32_t place, const struct item *item,
+    struct response *response)
+{
+	struct serve *serve = run->serve;
+	const bool is_own = serve_owner(serve, request->slot) == serve->config.worker;
+	const bool is_light = request_level(request) != LEVEL_ALL && !(is_own && (place >= run->wait_from ||
+	    run->frame->rereads || (item && item_is_head(item))));
+
+	if (is_light && needs_second_look(run, request, item) && !read_again(run, request, &item, response))
+		return;
+	if (is_light && (!item || !item_is_head(item) || MUTATED(&serve->config, HANDLER_READS_FOREIGN_PAGES)) &&
+	    command_read(serve, run->now, run->frame, request, item, response)) {
+		read_use(&run->tally, run->now, item);
+	} else if (request->flags & REQUEST_AT_REPLICA) {
+		replica_give_up(serve, request, 1);
+		end_attempt(run, false, request, place, response);
+	} else if (is_own) {
+		run_delegated(run, request, place, response);
+	} else {
+		serve->meets_foreign_pages |= item && item_is_head(item);
+		note_overlaps(run, 1u << serve_owner(serve, request->slot)); /* later reads must not overtake it */
+		read_at_owner(run, request, response);
+	}
 }
 
 static ON_WORKER void
@@ -819,6 +853,8 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 		}
 		if (op_is_read(requests[i].op)) {
 			run_read(run, &requests[i], place, batch.items[i], &responses[i]);
+		} else if (request_is_handled_read(&requests[i])) {
+			run_handled_read(run, &requests[i], place, batch.items[i], &responses[i]);
 		} else {
 			run_other(run, &requests[i], place, &responses[i]);
 			run->lengths |= requests[i].value.len;
@@ -869,7 +905,7 @@ run_all(struct serve *serve, struct burst *burst)
 void
 serve_run(struct serve *serve, struct burst *burst)
 {
-	serve->scratch_used = 0;
+	serve->scratch_used = serve->read_replies_used = 0;
 	if (__builtin_expect(purge_is_due(serve, &burst->now), 0))
 		purge_run(serve, &burst->now);
 	if (serve->config.ring) {

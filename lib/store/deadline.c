@@ -88,7 +88,8 @@ stage_deadline(struct store *store, struct deadlines *all, uint32_t index, struc
 	struct shard *shard = store_shard(store, index);
 
 	deadline->version = store_next_fence(store);
-	if (!staged_flush(shard, CHANGE_FLUSH_LATER, SCOPE_ALL, &deadline->slots, deadline->version, deadline->due_ms))
+	if (!staged_flush(shard, CHANGE_FLUSH_LATER, 1u << SCOPE_ALL, &deadline->slots, deadline->version,
+	    deadline->due_ms))
 		return false;
 	shard_follow(shard, deadline->version);
 	put_deadline(all, deadline, 0, 1);

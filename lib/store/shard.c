@@ -211,6 +211,8 @@ shard_live(struct shard *shard, uint8_t database)
 	const int64_t growth = shard->write_set ? write_set_growth(shard->write_set, database) : 0;
 	uint64_t visible;
 
+	if (shard->write_set && write_set_hides(shard->write_set, database))
+		return (uint64_t)growth;
 	shard_see_flush(shard);
 	visible = slots_count(&shard->slots, shard->fence, database)->total;
 	return (int64_t)visible + growth > 0 ? visible + (uint64_t)growth : 0; /* an estimate during a sweep */
@@ -248,14 +250,6 @@ settle_flush(struct shard *shard)
 	set_floor(shard, below);
 	hide_flushed(shard, below);
 	return below;
-}
-
-/* The shard's next versions are above this one. */
-static inline void
-move_clock(struct shard *shard, uint64_t version)
-{
-	if (shard->clock.last < version >> VERSION_NODE_BITS)
-		shard->clock.last = version >> VERSION_NODE_BITS;
 }
 
 /* A version above every one this shard gave before, above a flush in effect and above all fences. */

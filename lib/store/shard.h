@@ -133,6 +133,7 @@ struct shard {
 	struct departures *departures; /* NULL: nobody wants to know them (departures.h) */
 	uint64_t last_step;    /* the last staged write that belongs to a step */
 	uint32_t queue_rounds; /* how many sweeps of a whole queue have ended */
+	uint64_t readers_held_until; /* not 0: `steps` stays odd until this staged write is published */
 	uint8_t open_steps;    /* a write set may be committed within a step */
 	uint32_t step_keys_max, step_slice; /* as in store_config */
 	bool is_installing;    /* atomic: a large write set is being published or staged (write_set.h) */
@@ -187,6 +188,15 @@ void shard_unlink(struct shard *shard, uint32_t position, struct item *item, uin
 
 /* The two halves of shard_publish(). If shard_put() fails, the item is still the caller's. */
 uint64_t shard_fresh_version(struct shard *shard, const struct now *now);
+
+/* The shard's next versions are above this one. */
+static inline void
+move_clock(struct shard *shard, uint64_t version)
+{
+	if (shard->clock.last < version >> VERSION_NODE_BITS)
+		shard->clock.last = version >> VERSION_NODE_BITS;
+}
+
 bool shard_put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps,
     uint8_t heat);
 /* shard_apply(). With a `base`, the copy's value is a patch that fits this item. */

@@ -442,15 +442,17 @@ shard_commit(struct shard *shard, uint64_t number)
 		CHECK(number <= staged->put);
 		staged->due = number;
 		staged->has_step = staged->gone < shard->last_step;
-		if (staged->has_step)
+		if (staged->has_step && shard->readers_held_until == 0)
 			sequence_write_begin(&shard->steps);
 	}
 	publish_writes(shard, __builtin_expect(staged->loan > 0, 0) && staged->due - staged->gone > shard->step_slice ?
 	    staged->gone + shard->step_slice : staged->due);
 	if (staged->gone < staged->due)
 		return;
-	if (staged->has_step)
+	if (shard->readers_held_until != 0 ? staged->gone >= shard->readers_held_until : staged->has_step) {
+		shard->readers_held_until = 0;
 		sequence_write_end(&shard->steps);
+	}
 	__atomic_store_n(&staged->committed, staged->due, __ATOMIC_RELEASE);
 }
 
@@ -482,6 +484,17 @@ shard_begin_step(struct shard *shard)
 		sequence_write_begin(&shard->steps);
 }
 
+/* Without staging, the step itself holds them. */
+void
+shard_hold_readers(struct shard *shard)
+{
+	if (!shard->staging)
+		return;
+	if (shard->readers_held_until == 0 && !(shard_is_committing(shard) && shard->staging->has_step))
+		sequence_write_begin(&shard->steps);
+	shard->readers_held_until = UINT64_MAX;
+}
+
 void
 shard_end_step(struct shard *shard)
 {
@@ -489,6 +502,11 @@ shard_end_step(struct shard *shard)
 	if (shard->staging)
 		shard->last_step = shard->staging->put;
 	else if (shard->open_steps == 0)
+		sequence_write_end(&shard->steps);
+	if (__builtin_expect(shard->readers_held_until != UINT64_MAX || shard->open_steps > 0, 1))
+		return;
+	shard->readers_held_until = shard->last_step > shard->staging->gone ? shard->last_step : 0;
+	if (shard->readers_held_until == 0)
 		sequence_write_end(&shard->steps);
 }
 
@@ -609,19 +627,31 @@ shard_restage_tail(struct shard *shard, const struct now *now, struct view key, 
 }
 
 bool
-staged_flush(struct shard *shard, enum change_kind kind, uint8_t scope, const struct slot_set *slots, uint64_t version,
-    uint64_t due_ms)
+staged_flush(struct shard *shard, enum change_kind kind, uint32_t scopes, const struct slot_set *slots,
+    uint64_t version, uint64_t due_ms)
 {
-	struct item *item =
-	    shard_can_write(shard) ? shard_take_name(shard, view_of((const uint8_t *)slots, sizeof *slots)) : NULL;
+	const uint32_t count = (uint32_t)__builtin_popcount(scopes);
+	const struct view name = view_of((const uint8_t *)slots, sizeof *slots);
+	struct item *items[SCOPE_COUNT];
+	uint32_t taken = 0;
 
-	if (!item)
+	if (shard->is_installing || count_of(shard->staging) + count > shard->staging->limit + shard->staging->loan)
 		return false;
-	item->version = version;
-	item_set_expiry_ms(item, due_ms);
-	item_set_client_flags(item, scope);
-	append_write(shard->staging, (struct staged_write){ .item = item, .version = version, .kind = (uint8_t)kind,
-	    .drops = true, .ended = true });
+	while (taken < count && (items[taken] = shard_take_name(shard, name)) != NULL)
+		taken++;
+	for (uint32_t i = 0; i < taken; i++, scopes &= scopes - 1) {
+		if (taken < count) {
+			shard_give(shard, items[i]);
+			continue;
+		}
+		items[i]->version = version;
+		item_set_expiry_ms(items[i], due_ms);
+		item_set_client_flags(items[i], (uint32_t)__builtin_ctz(scopes));
+		append_write(shard->staging, (struct staged_write){ .item = items[i], .version = version,
+		    .kind = (uint8_t)kind, .drops = true, .ended = true });
+	}
+	if (taken < count)
+		return false;
 	if (slot_set_any(slots)) {
 		__atomic_store_n(&shard->staging->last_flush, shard->staging->put, __ATOMIC_RELEASE);
 		__atomic_fetch_add(&shard->fence->staged, 1, __ATOMIC_RELEASE);

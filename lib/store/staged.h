@@ -135,10 +135,14 @@ bool staged_forget(struct shard *shard, uint64_t digest, struct view key);
 /*
  * Stages a flush of the versions below `version` in these slots. The write lists the slots, because this node may lead
  * other slots by the time the write is sent to replicas. With CHANGE_FLUSH_LATER it stages the slots' deadline `due_ms`
- * instead. Call it before any reader can see the effect. Returns false if there is no room now.
+ * instead. Call it before any reader can see the effect. `scopes` has a bit for each. Returns false, and stages
+ * none, if there is no room now.
  */
-bool staged_flush(struct shard *shard, enum change_kind kind, uint8_t scope, const struct slot_set *slots,
+bool staged_flush(struct shard *shard, enum change_kind kind, uint32_t scopes, const struct slot_set *slots,
     uint64_t version, uint64_t due_ms);
+
+/* Within a step: other workers read nothing of the shard until the step is published. */
+void shard_hold_readers(struct shard *shard);
 
 /* For the control core. */
 uint64_t staged_submitted(const struct staged *staged);

@@ -362,7 +362,7 @@ store_flush_staged(struct store *store, uint32_t shard, const struct now *now, u
 	struct slot_set all;
 
 	memset(&all, 0xff, sizeof all);
-	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, SCOPE_ALL, &all, 0, 0))
+	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, 1u << SCOPE_ALL, &all, 0, 0))
 		return false;
 	store_flush(store, now, when_ms);
 	return true;
@@ -483,15 +483,20 @@ store_unfence(struct store *store, uint16_t slot)
 }
 
 bool
+store_flush_scopes(struct store *store, uint32_t shard, uint32_t scopes, const struct slot_set *slots, uint64_t version)
+{
+	if (store->shards[shard].staging &&
+	    !staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, scopes, slots, version, 0))
+		return false;
+	for (; scopes != 0; scopes &= scopes - 1)
+		fence_flush(store->fence, (uint8_t)__builtin_ctz(scopes), slots, version);
+	return true;
+}
+
+bool
 store_flush_slots(struct store *store, uint32_t shard, uint8_t scope, const struct slot_set *slots, uint64_t version)
 {
-	if (version == 0)
-		version = store_choose_flush(store);
-	if (store->shards[shard].staging &&
-	    !staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, scope, slots, version, 0))
-		return false;
-	fence_flush(store->fence, scope, slots, version);
-	return true;
+	return store_flush_scopes(store, shard, 1u << scope, slots, version != 0 ? version : store_choose_flush(store));
 }
 
 uint64_t

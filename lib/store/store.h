@@ -372,6 +372,9 @@ uint32_t shard_clear(struct shard *shard, const struct slot_set *slots, uint32_t
  */
 bool store_flush_slots(struct store *store, uint32_t shard, uint8_t scope, const struct slot_set *slots,
     uint64_t version) ON_WORKER;
+/* The same for all or none of several scopes, which are bits. `version` is not 0. */
+bool store_flush_scopes(struct store *store, uint32_t shard, uint32_t scopes, const struct slot_set *slots,
+    uint64_t version) ON_WORKER;
 /* Any thread. What is in these slots below a version is gone, says their leader. */
 void store_fence_below(struct store *store, uint8_t scope, const struct slot_set *slots, uint64_t version);
 /* No slot hides this version or a higher one. 0: there has been no fence. */

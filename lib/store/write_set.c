@@ -64,7 +64,7 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	set->usage = (struct write_set_usage){ 0 };
 	set->private_bytes = set->stored_bytes = set->page_bits = 0;
 	set->verdict = ROOM_PENDING;
-	set->weight.count = 0;
+	set->weight.count = set->flushed = 0;
 	set->may_borrow = set->refuses_large = false;
 	set->flush_stamp = flush_stamp(set);
 	write_set_attach(set);
@@ -179,13 +179,20 @@ place_of(const struct write_set *set, struct view key, uint64_t digest)
 }
 
 bool
+write_set_hides(const struct write_set *set, uint8_t database)
+{
+	return set->flushed & (1u << SCOPE_ALL | 1u << scope_of_database(database));
+}
+
+bool
 write_set_find(const struct write_set *set, struct view key, uint64_t digest, struct item **item)
 {
 	uint32_t number = set->count > 0 ? set->index[place_of(set, key, digest)] : 0;
 
-	if (number != 0)
-		*item = set->entries[number - 1].action == ACTION_REMOVE ? NULL : set->entries[number - 1].item;
-	return number != 0;
+	if (number == 0 && (__builtin_expect(set->flushed == 0, 1) || !write_set_hides(set, key_database(key))))
+		return false;
+	*item = number == 0 || set->entries[number - 1].action == ACTION_REMOVE ? NULL : set->entries[number - 1].item;
+	return true;
 }
 
 static uint64_t
@@ -341,6 +348,15 @@ write_set_remove(struct write_set *set, struct item *item, uint64_t digest)
 		change_entry(set, entry, entry->item, ACTION_REMOVE, 0);
 }
 
+void
+write_set_flush(struct write_set *set, uint8_t scope, bool keeps_writes)
+{
+	set->flushed |= 1u << scope;
+	for (struct entry *entry = set->entries; entry < set->entries + set->count && !keeps_writes; entry++)
+		if (scope == SCOPE_ALL || scope == scope_of_database(key_database(item_key(entry->item))))
+			change_entry(set, entry, entry->item, ACTION_REMOVE, 0);
+}
+
 bool
 write_set_remove_absent(struct write_set *set, struct view key, uint64_t digest)
 {
@@ -381,7 +397,7 @@ write_set_free_replaced(struct write_set *set)
 struct item *
 write_set_newest(const struct write_set *set, struct item *item)
 {
-	if (set->count > 0)
+	if (set->count > 0 || set->flushed != 0)
 		write_set_find(set, item_key(item), keymap_digest_of(set->shard->map, item), &item);
 	return item;
 }
@@ -417,7 +433,7 @@ write_set_written(const struct write_set *set, const struct now *now, uint32_t i
 	if (item_is_page(entry->item))
 		return written;
 	old = staged_find(set->shard, entry->digest, written.key, &position);
-	if (old && !shard_gone(set->shard, old, now->wall_ms))
+	if (old && !shard_gone(set->shard, old, now->wall_ms) && !write_set_hides(set, key_database(written.key)))
 		written.before = old;
 	if (entry->action != ACTION_REMOVE && !shard_gone(set->shard, entry->item, now->wall_ms))
 		written.after = entry->item;
@@ -436,7 +452,8 @@ write_set_growth(const struct write_set *set, uint8_t database)
 
 		if (key_database(item_key(entry->item)) != database || item_is_page(entry->item))
 			continue;
-		old = staged_find(set->shard, entry->digest, item_key(entry->item), &position);
+		old = write_set_hides(set, database) ? NULL :
+		    staged_find(set->shard, entry->digest, item_key(entry->item), &position);
 		growth += (entry->action != ACTION_REMOVE) - (old && !shard_hides(set->shard, old, flushed_below));
 	}
 	return growth;

@@ -80,6 +80,11 @@ struct written_key write_set_written(const struct write_set *set, const struct n
 uint64_t write_set_bytes(const struct write_set *set);
 /* New items of at least so many bytes will follow. Returns false if the set has failed, now or before. */
 bool write_set_expect(struct write_set *set, uint64_t bytes);
+/*
+ * Drops its earlier writes in a scope (base/database.h), and hides the shard's items there. Only a deliberate bug
+ * `keeps_writes`. Before the commit the caller must flush the store, with write_set_commit_flushes().
+ */
+void write_set_flush(struct write_set *set, uint8_t scope, bool keeps_writes);
 /* A full shard admits these writes into a part of its reserve (protection.h). */
 void write_set_lend_reserve(struct write_set *set);
 /* Responses may refer to private items that were replaced since. Call this after FRAME_OPS_MAX writes at most. */
@@ -98,6 +103,9 @@ void write_set_note_verdict(struct write_set *set, enum room_verdict verdict);
 enum write_set_state write_set_prepare(struct write_set *set, const struct now *now) ON_WORKER;
 /* That its items get, once it is prepared. */
 uint64_t write_set_version(const struct write_set *set);
+/* Flushes a single node's store, and puts the prepared writes behind that. Returns false if it has done nothing. */
+bool write_set_commit_flushes(struct write_set *set, struct store *store, uint32_t shard,
+    const struct now *now) ON_WORKER;
 /* Publishes or stages the prepared writes as one step, and closes the set. */
 void write_set_commit(struct write_set *set, const struct now *now) ON_WORKER;
 void write_set_abort(struct write_set *set) ON_WORKER;
@@ -115,7 +123,7 @@ void write_set_forget_flush(struct write_set *set);
 
 /* For lib/store: what the shard's functions of the same names do while the set is open. */
 
-/* Returns false if the set has not written the key. Otherwise *item is NULL if the key was removed. */
+/* Returns false if the set has neither written nor flushed the key. Otherwise *item is NULL if the key was removed. */
 bool write_set_find(const struct write_set *set, struct view key, uint64_t digest, struct item **item);
 /* False: it has not written this page. That answer needs no digest. */
 bool write_set_may_have_page(const struct write_set *set, uint64_t id, uint32_t number);
@@ -128,7 +136,9 @@ bool write_set_restage(struct write_set *set, struct item *item, uint64_t digest
 struct item *write_set_newest(const struct write_set *set, struct item *item);
 /* The item of the key that was written as number `index`, if a walk through the table does not come to that key. */
 struct item *write_set_added(const struct write_set *set, uint32_t index);
-/* By how much the set changes shard_live(). */
+/* Whether it has flushed a database. */
+bool write_set_hides(const struct write_set *set, uint8_t database);
+/* By how much the set changes shard_live(), after its flushes. */
 int64_t write_set_growth(const struct write_set *set, uint8_t database);
 /* The shard had no memory for an item of this size. */
 enum store_result write_set_refuse(struct write_set *set, uint64_t bytes);

@@ -360,6 +360,52 @@ begin_large_write(struct write_set *set)
 		set->heat = HEAT_MAIN | 1; /* a stale entry may give a key an early turn (s3fifo.h) */
 }
 
+/*
+ * The writes need a version above the flush. Those to other databases may have been computed from stored items, so
+ * they must take it before the last look for another worker's flush, as in write_set_prepare().
+ */
+static ON_WORKER bool
+flush_databases(struct write_set *set, struct store *store, uint32_t shard, const struct now *now)
+{
+	const uint64_t version = store_choose_flush(store);
+	struct slot_set all;
+
+	move_clock(set->shard, version);
+	set->version = shard_fresh_version(set->shard, now);
+	memset(&all, 0xff, sizeof all);
+	if (write_set_is_flushed(set) || !store_flush_scopes(store, shard, set->flushed, &all, version))
+		return false;
+	if (write_set_hides(set, 0)) /* the last flush wins */
+		store_cancel_delayed_flush(store);
+	return true;
+}
+
+/* Readers see a flush at once, so they must go to the owner until the writes are published too. */
+bool
+write_set_commit_flushes(struct write_set *set, struct store *store, uint32_t shard, const struct now *now)
+{
+	struct staged *staged = set->shard->staging;
+	bool is_done = true;
+
+	if (staged && !write_set_needs_slices(set) &&
+	    staged->put - staged->gone + set->count + SCOPE_COUNT >= staged->limit + staged->loan)
+		return false;
+	shard_begin_step(set->shard);
+	shard_hold_readers(set->shard);
+	if (!(set->flushed & 1u << SCOPE_ALL)) {
+		is_done = flush_databases(set, store, shard, now);
+	} else {
+		if (staged)
+			is_done = store_flush_staged(store, shard, now, 0);
+		else
+			store_flush(store, now, 0);
+		set->version = shard_fresh_version(set->shard, now);
+	}
+	if (!is_done)
+		shard_end_step(set->shard);
+	return is_done;
+}
+
 void
 write_set_commit(struct write_set *set, const struct now *now)
 {
@@ -370,8 +416,9 @@ write_set_commit(struct write_set *set, const struct now *now)
 		begin_large_write(set);
 	if (set->shard->staging && set->usage.record_bytes > STAGED_RUN_BYTES / 4)
 		staged_end_run(set->shard->staging);
-	if (set->count > 0) {
-		shard_begin_step(set->shard);
+	if (set->count > 0 || set->flushed != 0) {
+		if (set->flushed == 0) /* otherwise the flush has begun the step */
+			shard_begin_step(set->shard);
 		if (write_set_needs_slices(set)) {
 			begin_installing(set, now);
 			return;

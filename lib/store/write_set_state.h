@@ -40,6 +40,7 @@ struct write_set {
 	uint64_t page_bits;     /* page_bit() of each page that it has */
 	uint32_t count, replaced_count;
 	uint32_t mask;          /* of the part of the index that is used */
+	uint32_t flushed;       /* a bit for each scope that it flushes */
 	uint16_t slot;
 	bool is_long;           /* write_set_make_long() */
 	bool refuses_large;     /* write_set_refuse_large() */

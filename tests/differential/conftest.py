@@ -11,7 +11,7 @@ import resp_ends
 def pytest_addoption(parser):
     group = parser.getgroup("differential")
     group.addoption("--target", metavar="HOST", help="a node that runs already, with the usual ports and "
-                    "resp.non_atomic: all; default: the programs of this folder, "
+                    "resp.non_atomic: plain; default: the programs of this folder, "
                     "with one worker, with several, and two or three nodes")
     group.addoption("--replicas", type=int, default=0, help="the target belongs to a cluster with one leader and this "
                     "many replicas, and does not lead")

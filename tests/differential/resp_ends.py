@@ -1,4 +1,5 @@
 """The two ends of a comparison over RESP: Redis 7.4, and a Slipring node; how to ask them, and how to read replies."""
+import contextlib
 import functools
 import os
 import re
@@ -184,6 +185,12 @@ class Pair:
         self.node.ask("CONFIG", "SET", "slowlog-log-slower-than", -1, "latency-monitor-threshold", 0)
         if not self.node_process:  # it has served memcached clients before
             self.node.ask("LATENCY", "RESET")
+
+    @functools.cached_property
+    def has_slots(self):
+        """Whether the keys of one step must be in one slot."""
+        with contextlib.closing(End(self.node_address)) as end:
+            return end.ask("SUNION", "no such a", "no such b").startswith(b"-CROSSSLOT")
 
     def renew(self):
         """Fresh connections."""

@@ -115,7 +115,6 @@ main(int argc, char **argv)
 	resp_end_start();
 	node = resp_node_create(password);
 	node->real_time = true;
-	node->facts.non_atomic = NON_ATOMIC_ALL; /* Redis refuses nothing for its size */
 	listener = listen_on_loopback();
 	serve_until_end(node, listener, split);
 	resp_node_destroy(node);

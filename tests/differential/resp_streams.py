@@ -42,9 +42,17 @@ def start_afresh(pair):
     pair.both("FLUSHALL")
 
 
+def is_refused_for_slots(pair, name, ours, queued, watches):
+    """With resp.non_atomic: plain, only what depends on a condition may be refused."""
+    if name == "EXEC" and watches and (ours.startswith(b"-CROSSSLOT") or b"a flush cannot be atomic" in ours):
+        return pair.has_slots
+    names = [args[0].upper() for args in queued] if name == "EXEC" else [name]
+    return "MSETNX" in names and b"-CROSSSLOT" in ours and pair.has_slots
+
+
 def compare_until_deviation(pair, stream):
-    """Returns how many commands were compared: all, or those up to an EXEC that only Redis aborted."""
-    queued = []
+    """Returns how many commands were compared: all, or those up to one that only one end has executed."""
+    queued, watches = [], False
     for start in range(0, len(stream), PIPELINE):
         part = stream[start:start + PIPELINE]
         for at, (args, theirs, ours) in enumerate(zip(part, pair.redis.ask_all(part), pair.node.ask_all(part)), start):
@@ -52,6 +60,9 @@ def compare_until_deviation(pair, stream):
             if name == "EXEC" and theirs == ABORTED != ours and only_missing_keys_changed(pair, stream[:at + 1]):
                 assert ours.startswith(b"*%d\r\n" % len(queued)), ours
                 return at + 1
+            if is_refused_for_slots(pair, name, ours, queued, watches):
+                return at + 1
+            watches = (watches or (name, theirs) == ("WATCH", OK)) and not watch_ends(name, theirs)
             check(args, theirs, ours, stream[max(0, at - 12):at], queued)
             if name == "MULTI" and theirs == OK:
                 queued = []

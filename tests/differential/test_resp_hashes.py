@@ -40,8 +40,8 @@ def test_many_fields_and_large_values(pair):
                  ["HDEL", "h", *names[::2] * 2],
                  ["EXPIRE", "h", "900"], ["RENAME", "h", "g"], ["TTL", "g"], ["HGETALL", "g"]):
         both_same(pair, *args)
-    if not resp_ends.replicas:  # a forwarded call looks at less, and leaves the rest to the next cursor
-        both_same(pair, "HSCAN", "g", "0", "MATCH", "*1299", "COUNT", "9999")
+    both_same(pair, "HDEL", "g", "field:7")  # a call that meets the large value leaves the rest to the next cursor
+    both_same(pair, "HSCAN", "g", "0", "MATCH", "*1299", "COUNT", "9999")
     both_same(pair, "HDEL", "g", *names)
     both_same(pair, "EXISTS", "g")
 

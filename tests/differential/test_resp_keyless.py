@@ -63,15 +63,17 @@ def test_random_transactions(pair, request):
         # A key that is stored with a past date counts until the node has removed it.
         commands = [args[:3] if args[0] == "SET" and {"EXAT", "PXAT"} & set(args) else args for args in commands]
         pair.both("SET", f"elsewhere:{number}", 1)
-        if number % 2:
+        commands += source.random.sample(LISTINGS + FLUSHES + ANYWHERE[:3], source.pick((0, 1, 2)))
+        if number % 2 and not (pair.has_slots and any(args in FLUSHES for args in commands)):
             pair.both("WATCH", "{tag}watched")
-        compare(pair, commands + source.random.sample(LISTINGS + FLUSHES + ANYWHERE[:3], source.pick((0, 1, 2))))
+        compare(pair, commands)
 
 
 def test_nothing_runs_after_a_watched_key_has_changed(pair):
     pair.both("SCRIPT", "FLUSH")
     commands = [["WATCH", "a"], ["SET", "a", 1], ["MULTI"], ["CLIENT", "SETNAME", "me"], ["SCRIPT", "LOAD", SCRIPT],
-                ["EVALSHA", DIGEST, 1, "a"], ["HELLO", 3], ["SELECT", 2], ["FLUSHALL"], ["EXEC"],
+                ["EVALSHA", DIGEST, 1, "a"], ["HELLO", 3], ["SELECT", 2], ["PING" if pair.has_slots else "FLUSHALL"],
+                ["EXEC"],
                 ["CLIENT", "GETNAME"], ["SCRIPT", "EXISTS", DIGEST], ["GET", "a"]]
     assert pair.node.ask_all(commands) == pair.redis.ask_all(commands)
 

@@ -100,7 +100,7 @@ def test_scripts_in_transactions(pair):
          ("EVAL", "return 2", 0)],
     ):
         for watches in (False, True):
-            if watches:
+            if watches and not (pair.has_slots and "{t}" not in str(commands)):
                 same(pair, "WATCH", "{t}other")
             assert run_transaction(pair.node, commands) == run_transaction(pair.redis, commands), commands
 

@@ -1,4 +1,4 @@
-"""Scripts of locks and counters, run by Lua and by the recognizer that replaces it in a cluster with older members.
+"""Scripts of locks and counters, run as they are, and as the node's own texts that replace them with scripts off.
 
 The libraries are those that LUA.md names; their scripts stand here as what they do, not as they are spelt.
 """
@@ -129,7 +129,7 @@ LIMITERS = {  # what is added is the first argument, or 1, in which case it may 
 NOT_KNOWN = [
     f"{ADD} if n == ARGV[1] then {PEXPIRE} end return n", f"{ADD} if n == 1 then {PEXPIRE} end return n", f"{INCR} if n == 1 then {EXPIRE} end",
     f"{INCR} if n == 2 then {EXPIRE} end return n", f"{INCR} local left = {PTTL} if left < 0 then {PEXPIRE_1} end return {{n, left}}",
-    f"{INCR} local left = {TTL} if left < 0 then {PEXPIRE_1} left = tonumber(ARGV[1]) end return {{n, left}}", f"{INCR} return {{n, {PTTL}}}",
+    f"{INCR} return {{n, {PTTL}}}",
     f"{INCR} local left = {PTTL} if left < 0 then {PEXPIRE_1} left = ARGV[1] end return {{n, left}}", f"{ADD} if n == tonumber(ARGV[1]) then {PEXPIRE_1} end return n",
     f"if {GET} == tonumber(ARGV[1]) then return {DEL} end return 0", f"local left = {PTTL} if left == -1 then redis.call('set', KEYS[1], 1, 'PX', ARGV[1]) "
     f"return {{1, tonumber(ARGV[1])}} end {INCR} return {{n, left}}", f"redis.call('set', KEYS[1], 0, 'EX', ARGV[2], 'NX') {ADD} return {{n, {PTTL}}}",
@@ -176,7 +176,7 @@ def fresh(pair):
 
 
 def alike(args, theirs, ours):
-    """A script that reads a time to live returns it as the second of two. The recognizer's errors lack the script's line."""
+    """A script that reads a time to live returns it as the second of two. An error names the line of the text that has run."""
     if args[0] not in ("EVAL", "EVAL_RO"):
         return same(args, theirs, ours)
     if theirs[:1] == b"-":
@@ -196,14 +196,13 @@ def both_same(pair, *args):
 
 @pytest.mark.parametrize("script", SINGLE)
 def test_scripts_of_locks(pair, script):
-    sets = "'set" in script.lower()
     for value, expiry in ((None, None), ("mine", None), ("mine", "50000"), ("another's", None), ("another's", "50000")):
         for args in (["mine", "100000", "0"], ["mine", "100000", "1"], ["mine", "100000", "yes"], ["mine", "100000", "YES"], ["mine", "-5", "1"]):
             both_same(pair, "DEL", "lock")
             if value:
                 both_same(pair, "SET", "lock", value, *(["PX", expiry] if expiry else []))
-            if args[1] == "-5" and sets and not pair.runs_lua:
-                continue  # the recognizer checks a time even if the script does not use it
+            if args[1] == "-5" and "setnx" in script.lower() and not pair.runs_lua:
+                continue  # the node's own text has one SET, which refuses such a time
             both_same(pair, "EVAL", script, "1", "lock", *args)
             both_same(pair, "GET", "lock")
             both_same(pair, "PTTL", "lock")
@@ -226,14 +225,14 @@ def test_scripts_that_replace_for_some_time(pair, script):
 
 @pytest.mark.parametrize("name", MANY)
 def test_scripts_of_locks_on_many_keys(pair, name):
-    for held in ((), ("l1",), ("l1", "l2"), ("l1", "l2", "l3")):
+    for held in ((), ("{l}1",), ("{l}1", "{l}2"), ("{l}1", "{l}2", "{l}3")):
         for holder in ("mine", "another's"):
             both_same(pair, "FLUSHALL")
             for key in held:
                 both_same(pair, "SET", key, holder)
-            both_same(pair, "EVAL", MANY[name], "3", "l1", "l2", "l3", "mine", "100000")
-            both_same(pair, "MGET", "l1", "l2", "l3")
-            both_same(pair, "PTTL", "l3")
+            both_same(pair, "EVAL", MANY[name], "3", "{l}1", "{l}2", "{l}3", "mine", "100000")
+            both_same(pair, "MGET", "{l}1", "{l}2", "{l}3")
+            both_same(pair, "PTTL", "{l}3")
     both_same(pair, "EVAL", MANY[name], "0", "mine", "100000")
 
 
@@ -246,15 +245,7 @@ def test_scripts_of_counters(pair, name):
             both_same(pair, "DEL", "n")
             if value is not None:
                 both_same(pair, "SET", "n", value, "PX", "100000")
-            if value is None and delta in ("word", "9223372036854775808") and "there" in name:
-                continue  # Redis looks for the key first; a node reads the number first
-            theirs, ours = pair.both("EVAL", script, "1", "n", delta)
-            if pair.runs_lua:
-                assert theirs == ours, (value, delta)
-            elif ours.startswith(b":") and abs(int(ours[1:])) > 1 << 53:  # the recognizer does not round
-                assert theirs.startswith(b":") and ours[1:] == pair.node.ask("GET", "n").split(b"\r\n", 1)[1], (value, delta, theirs, ours)
-            else:
-                assert theirs.split(b" script: ")[0].rstrip() == ours.rstrip(), (value, delta, theirs, ours)
+            both_same(pair, "EVAL", script, "1", "n", delta)
             assert pair.redis.ask("GET", "n") == pair.node.ask("GET", "n")
             both_same(pair, "PTTL", "n")
 
@@ -268,15 +259,13 @@ def test_scripts_of_rate_limiters(pair, name):
             pair.both("DEL", "n")
             if before:
                 both_same(pair, "SET", "n", *before)
+            if "word" in args and not pair.runs_lua:  # the node's own text may come to that argument later
+                assert pair.node.ask("EVAL", LIMITERS[name], "1", "n", *args).startswith((b"-ERR", b":", b"*"))
+                continue
             for _ in range(2):
-                theirs, ours = pair.both("EVAL", LIMITERS[name], "1", "n", *args)
-                if "word" in args and not pair.runs_lua:  # Redis has counted by then
-                    assert ours.startswith((b"-ERR value is not an integer", b":", b"*")), (before, args, ours)
-                    break
-                assert alike(["EVAL", LIMITERS[name]], theirs, ours), (before, args, theirs, ours)
-            else:
-                both_same(pair, "GET", "n")
-                both_same(pair, "PTTL", "n")
+                both_same(pair, "EVAL", LIMITERS[name], "1", "n", *args)
+            both_same(pair, "GET", "n")
+            both_same(pair, "PTTL", "n")
 
 
 @pytest.mark.parametrize("command", ("HSET", "HMSET"))
@@ -334,10 +323,10 @@ def test_a_script_is_answered_after_it_was_forgotten(pair):
     """Found by a pipeline whose SCRIPT FLUSH was read before EVALSHA was answered: it was answered as if it deleted."""
     for script in (COUNTERS["incr"], *MANY.values()):
         sha1 = both_same(pair, "SCRIPT", "LOAD", script)[5:45]
-        commands = [["SET", "l1", "10"], ["EVALSHA", sha1, "1", "l1", "5", "1000"], ["SCRIPT", "FLUSH"], ["GET", "l1"], ["DEL", "l1"]]
+        commands = [["SET", "{l}1", "10"], ["EVALSHA", sha1, "1", "{l}1", "5", "1000"], ["SCRIPT", "FLUSH"], ["GET", "{l}1"], ["DEL", "{l}1"]]
         assert pair.redis.ask_all(commands) == pair.node.ask_all(commands), script
         sha1 = both_same(pair, "SCRIPT", "LOAD", script)[5:45]
-        commands = [["EVALSHA", sha1, "3", "l1", "l2", "l3", "5", "1000"], ["SCRIPT", "FLUSH"], ["MGET", "l1", "l2", "l3"], ["DEL", "l1", "l2", "l3"]]
+        commands = [["EVALSHA", sha1, "3", "{l}1", "{l}2", "{l}3", "5", "1000"], ["SCRIPT", "FLUSH"], ["MGET", "{l}1", "{l}2", "{l}3"], ["DEL", "{l}1", "{l}2", "{l}3"]]
         if script in MANY.values():
             assert pair.redis.ask_all(commands) == pair.node.ask_all(commands), script
 

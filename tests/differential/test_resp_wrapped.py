@@ -126,10 +126,10 @@ def test_no_other_client_comes_between(pair):
 
 
 def test_a_long_mset_between_other_commands(pair):
-    keys = [f"many:{i}" for i in range(500)]
-    mset = ["MSET", *(word for key in keys for word in (key, key * 1200))]
+    keys = [f"{{many}}:{i}" for i in range(500)]
+    mset = ["MSET", *(word for key in keys for word in (key, key * 1000))]
     for commands in [mset, *(["EXPIRE", key, 900] for key in keys)], [["DEL", *keys], mset, ["GET", keys[-1]], mset]:
-        both_same(pair, "WATCH", "other")
+        both_same(pair, "WATCH", "{many}other")
         assert run_transaction(pair.node, commands) == run_transaction(pair.redis, commands)
 
 

@@ -317,7 +317,7 @@ start_node(struct node *node, struct error *error)
 {
 	struct serve_config config = { .worker_count = settings.workers, .start_wall_ms = now_read().wall_ms,
 		.native_port = node->first_port, .epoch = 1, .require_auth = settings.authenticate,
-		.resp_non_atomic = NON_ATOMIC_ALL, /* for comparisons with Redis, which has no slots */
+		.resp_non_atomic = NON_ATOMIC_PLAIN, /* for comparisons with Redis, which has no slots */
 		.version = SLIPRING_VERSION, .process_id = (uint64_t)getpid(), .connections_max = CONNECTIONS_MAX,
 		.protocols = { [SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol,
 			[SERVICE_RESP] = &resp_stream_protocol },

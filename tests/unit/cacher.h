@@ -159,7 +159,8 @@ ask(struct cacher *c, struct prng *prng, const char *command, uint32_t count, bo
 	if (!in_transaction)
 		rig_write(c->stream, command);
 	for (uint32_t i = 0; i < count; i++) {
-		c->asked[place].keys[i] = (uint8_t)prng_below(prng, KEYS);
+		c->asked[place].keys[i] = /* a transaction has one slot */
+		    in_transaction && i > 0 ? c->asked[place].keys[0] : (uint8_t)prng_below(prng, KEYS);
 		snprintf(text, sizeof text, in_transaction ? "GET k%u\r\n" : " k%u", c->asked[place].keys[i]);
 		rig_write(c->stream, text);
 	}

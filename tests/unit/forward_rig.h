@@ -88,7 +88,7 @@ fleet_publish(unsigned node, uint64_t epoch, uint32_t count, const uint8_t *stat
 	for (uint32_t i = 0; i < count; i++)
 		ring->nodes[ring_find_id(&ring->snapshot.topology, fleet.ids[i])].name = (const char *[]){ "n1", "n2", "n3" }[i];
 	serve_ring_own(ring, fleet.ids[node]);
-	ring->snapshot.feature_level = FEATURE_LATEST;
+	ring->snapshot.feature_level = ring->snapshot.stored_level = FEATURE_LATEST;
 	ring->epoch = (uint32_t)epoch;
 	atomic_store(&fleet.published[node], ring);
 	rig_node = node;

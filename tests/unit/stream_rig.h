@@ -33,6 +33,7 @@ static inline void
 rig_stream_config(struct serve_config *config)
 {
 	config->connections_max = RIG_STREAMS;
+	config->resp_non_atomic = NON_ATOMIC_PLAIN; /* a transaction may have keys of several workers */
 	config->relays = relays_create(config->worker_count, RIG_STREAMS);
 	assert_non_null(config->relays);
 	config->protocols[SERVICE_LINES] = &lines_protocol;

@@ -1,4 +1,4 @@
-/* Which Redis commands are refused because they cannot be atomic (proto/resp/atomic.h). */
+/* Which Redis commands are refused because they cannot be atomic. */
 #include "tests/unit/resp_fleet_rig.h"
 
 #define LOCK_ALL "EVAL \"for i, key in ipairs(KEYS) do if redis.call('exists', key) == 1 then return 0 end end " \
@@ -6,27 +6,27 @@
 #define CROSS_SLOT "-CROSSSLOT "
 #define TOO_LONG "-ERR this request cannot be atomic; "
 
-static const enum non_atomic settings[] = { NON_ATOMIC_PLAIN, NON_ATOMIC_ALL, NON_ATOMIC_NONE };
+static const enum non_atomic settings[] = { NON_ATOMIC_COMMANDS, NON_ATOMIC_PLAIN, NON_ATOMIC_NONE };
 
 /* '@' and '&' stand for two keys. */
 static const struct {
 	const char *text;
-	bool is_conditional;
+	enum kind { CONDITIONAL, TRANSACTION, EACH } kind;
 } commands[] = {
-	{ "WATCH @\nMULTI\nSET @ 1\nSET & 1\nEXEC\n", true },
-	{ "WATCH @\nMULTI\nSET & 1\nEXEC\n", true },
-	{ "WATCH @ &\nMULTI\nSET @ 1\nEXEC\n", true },
-	{ "WATCH @\nMULTI\nSET @ 1\nGET &\nEXEC\n", true },
-	{ "WATCH @\nMULTI\nSET @ 1\nMSETNX @ 1 & 1\nEXEC\n", true },
-	{ "MSETNX @ 1 & 1\n", true },
-	{ LOCK_ALL " 2 @ & mine 9000\n", true },
-	{ "MULTI\nSET @ 1\nSET & 1\nEXEC\n", false },
-	{ "MULTI\nSET @ 1\nMSET @ 1 & 1\nEXEC\n", false },
-	{ "MSET @ 1 & 1\n", false },
-	{ "MGET @ &\n", false },
-	{ "DEL @ &\n", false },
-	{ "EXISTS @ &\n", false },
-	{ "SET @ 1\nRENAME @ &\nDEL @\n", false },
+	{ "WATCH @\nMULTI\nSET @ 1\nSET & 1\nEXEC\n", CONDITIONAL },
+	{ "WATCH @\nMULTI\nSET & 1\nEXEC\n", CONDITIONAL },
+	{ "WATCH @ &\nMULTI\nSET @ 1\nEXEC\n", CONDITIONAL },
+	{ "WATCH @\nMULTI\nSET @ 1\nGET &\nEXEC\n", CONDITIONAL },
+	{ "WATCH @\nMULTI\nSET @ 1\nMSETNX @ 1 & 1\nEXEC\n", CONDITIONAL },
+	{ "MSETNX @ 1 & 1\n", CONDITIONAL },
+	{ LOCK_ALL " 2 @ & mine 9000\n", CONDITIONAL },
+	{ "MULTI\nSET @ 1\nSET & 1\nEXEC\n", TRANSACTION },
+	{ "MULTI\nSET @ 1\nMSET @ 1 & 1\nEXEC\n", TRANSACTION },
+	{ "MSET @ 1 & 1\n", EACH },
+	{ "MGET @ &\n", EACH },
+	{ "DEL @ &\n", EACH },
+	{ "EXISTS @ &\n", EACH },
+	{ "SET @ 1\nRENAME @ &\nDEL @\n", EACH },
 };
 
 static bool is_clustered;
@@ -41,10 +41,10 @@ replies(struct rig_stream *s)
 }
 
 static bool
-forbids(struct rig_stream *s, enum non_atomic setting, bool is_conditional)
+forbids(struct rig_stream *s, enum non_atomic setting, enum kind kind)
 {
 	serve_reload(rig.workers[s->worker]->s.serve, LEVEL_DEFAULT, setting);
-	return setting == NON_ATOMIC_NONE || (setting == NON_ATOMIC_PLAIN && is_conditional);
+	return setting == NON_ATOMIC_NONE || kind == CONDITIONAL || (kind == TRANSACTION && setting != NON_ATOMIC_PLAIN);
 }
 
 /* `error` NULL: there is none. A refusal is no element of an array, changes nothing and ends the transaction. */
@@ -67,7 +67,7 @@ static void
 expect_scope(struct rig_stream *s, const char *a, const char *b, bool is_within)
 {
 	for (size_t i = 0; i < sizeof commands / sizeof *commands * 3; i++) {
-		bool is_forbidden = forbids(s, settings[i % 3], commands[i / 3].is_conditional);
+		bool is_forbidden = forbids(s, settings[i % 3], commands[i / 3].kind);
 
 		for (const char *at = commands[i / 3].text; *at; at++)
 			rig_write(s, *at == '@' ? a : *at == '&' ? b : (char[]){ *at, 0 });
@@ -128,8 +128,8 @@ in_a_cluster_the_scope_is_a_slot(void **state)
 	for (unsigned node = 0; node < 2; node++)
 		expect_scope(s, fleet_key_of(node, 0), fleet_key_of(node, 1), false);
 	rig_write(s, "WATCH a\nMULTI\nFLUSHALL\nEXEC\n");
-	expect_outcome(s, TOO_LONG);
-	assert_true(forbids(s, NON_ATOMIC_NONE, false));
+	expect_outcome(s, "flush");
+	assert_true(forbids(s, NON_ATOMIC_NONE, EACH));
 	resp_send(s, "MSET {t}a #600000 {t}b #600000");
 	expect_outcome(s, TOO_LONG);
 }
@@ -144,19 +144,17 @@ send_transaction(struct rig_stream *s, bool watches, const char *command, uint32
 }
 
 static void
-what_exceeds_a_step_is_refused(void **state)
+a_step_has_any_number_of_listings_and_flushes(void **state)
 {
 	struct rig_stream *s = start_alone(2, true);
 
 	(void)state;
-	for (uint32_t i = 0; i < 6; i++) {
-		bool is_conditional = i % 2;
-		const char *error = forbids(s, settings[i / 2], is_conditional) ? TOO_LONG : NULL;
-
-		send_transaction(s, is_conditional, "DBSIZE", 70);
+	assert_true(forbids(s, NON_ATOMIC_NONE, EACH));
+	for (uint32_t watches = 0; watches < 2; watches++) {
+		send_transaction(s, watches, "DBSIZE", 70);
 		expect_outcome(s, NULL);
-		send_transaction(s, is_conditional, "FLUSHDB", 70);
-		expect_outcome(s, error);
+		send_transaction(s, watches, "FLUSHDB", 70);
+		expect_outcome(s, NULL);
 	}
 	rig_streams_stop();
 }
@@ -167,7 +165,7 @@ a_step_may_be_longer_than_a_connections_input(void **state)
 	struct rig_stream *s = start_alone(2, true);
 
 	(void)state;
-	assert_true(forbids(s, NON_ATOMIC_NONE, true));
+	assert_true(forbids(s, NON_ATOMIC_NONE, EACH));
 	rig_talk(s, "WATCH a\nMULTI\n", "+OK\r\n+OK\r\n");
 	for (uint32_t i = 0; i < 3; i++) {
 		resp_send(s, "SET a #900000");
@@ -201,7 +199,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(with_one_writer_the_scope_is_the_node),
 		cmocka_unit_test(with_several_writers_the_scope_is_a_slot),
-		cmocka_unit_test(what_exceeds_a_step_is_refused),
+		cmocka_unit_test(a_step_has_any_number_of_listings_and_flushes),
 		cmocka_unit_test(a_step_may_be_longer_than_a_connections_input),
 		RESP_FLEET_TEST(in_a_cluster_the_scope_is_a_slot),
 		RESP_FLEET_TEST(forwarding_does_not_split_a_command),

@@ -325,6 +325,18 @@ staged_versions_of_one_key_evict_no_other_key(void **state)
 
 /* --- replies --- */
 
+/* Its reply counts as 128 KiB, whatever it is. */
+#define COSTLY "COMMAND DOCS none\r\n"
+enum { COSTLY_PER_SLICE = WORK_SLICE / (128 << 10) + 1 };
+
+static const char *
+skip_costly(const char *text)
+{
+	for (uint32_t i = 0; i < COMMANDS; i++, text += 4)
+		assert_memory_equal(text + 1, "0\r\n", 3); /* an empty array or map */
+	return text;
+}
+
 static void
 costly_replies_are_composed_over_several_rounds(void **state)
 {
@@ -334,7 +346,7 @@ costly_replies_are_composed_over_several_rounds(void **state)
 	(void)state;
 	for (uint32_t i = 0; i < 2; i++) {
 		heavy[i] = open_stream(owner(), 1 + i, SERVICE_RESP);
-		send_times(heavy[i], "HLEN {a}h\r\n", 70);
+		send_times(heavy[i], COSTLY, 70);
 		rig_write(heavy[i], "QUIT\r\n");
 	}
 	for (uint32_t round = 0; round < 10 * ROUNDS_MAX && !(heavy[0]->closing && heavy[1]->closing); round++) {
@@ -344,10 +356,10 @@ costly_replies_are_composed_over_several_rounds(void **state)
 		poll_all(1);
 		assert_string_equal(rig_read(light), "+PONG\r\n");
 		for (uint32_t i = 0; i < 2; i++)
-			for (const char *text = rig_read(heavy[i]); (text = strstr(text, ":1\r\n")) != NULL; text++)
+			for (const char *text = rig_read(heavy[i]); (text = strstr(text, "*0\r\n")) != NULL; text++)
 				replies[i]++;
-		assert_in_range(replies[0] + replies[1] - before, 0, PER_SLICE);
-		assert_in_range(replies[0] + 2 * PER_SLICE - replies[1], 0, 4 * PER_SLICE);
+		assert_in_range(replies[0] + replies[1] - before, 0, COSTLY_PER_SLICE);
+		assert_in_range(replies[0] + 2 * COSTLY_PER_SLICE - replies[1], 0, 4 * COSTLY_PER_SLICE);
 	}
 	assert_true(replies[0] == 70 && replies[1] == 70 && heavy[0]->closing && heavy[1]->closing);
 }
@@ -356,25 +368,22 @@ static void
 a_deferred_reply_has_the_value_that_its_pass_read(void **state)
 {
 	struct rig_stream *other = store_large_items(), *s = open_stream(1 - owner(), 1, SERVICE_RESP);
-	const char *text;
 
 	(void)state;
-	send_times(s, "HLEN {a}h\r\n", COMMANDS);
+	send_times(s, COSTLY, COMMANDS);
+	rig_write(s, "GETRANGE {a}0 0 1\r\n");
 	poll_all(1);
-	rig_write(other, "DEL {a}h\r\n");
+	assert_true(s->paused);
+	rig_write(other, "DEL {a}0\r\n");
 	commit_until_idle();
 	assert_string_equal(rig_read(other), ":1\r\n");
-	text = rig_read(s);
-	for (uint32_t i = 0; i < COMMANDS; i++)
-		text = skip_counts(text, 1, 1);
-	assert_string_equal(text, "");
+	assert_string_equal(skip_costly(rig_read(s)), "$2\r\nvv\r\n");
 }
 
 static void
 an_invalidation_waits_for_the_deferred_reply_to_its_write(void **state)
 {
 	struct rig_stream *s = store_large_items();
-	const char *text;
 
 	(void)state;
 	rig_write(s, "HELLO 3\r\nCLIENT TRACKING ON\r\n");
@@ -382,13 +391,10 @@ an_invalidation_waits_for_the_deferred_reply_to_its_write(void **state)
 	rig_write(s, "STRLEN {a}0\r\n");
 	settle();
 	rig_read(s);
-	send_times(s, "HLEN {a}h\r\n", COMMANDS);
+	send_times(s, COSTLY, COMMANDS);
 	rig_write(s, "SET {a}0 x\r\n");
 	commit_until_idle();
-	text = rig_read(s);
-	for (uint32_t i = 0; i < COMMANDS; i++)
-		text = skip_counts(text, 1, 1);
-	assert_string_equal(text, "+OK\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$4\r\n{a}0\r\n");
+	assert_string_equal(skip_costly(rig_read(s)), "+OK\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$4\r\n{a}0\r\n");
 }
 
 /* The rig's teardown checks that all memory and mails have come back. */
@@ -398,7 +404,7 @@ connections_may_end_while_they_wait(void **state)
 	struct rig_stream *reader = store_large_items(), *writer = open_stream(owner(), 1, SERVICE_RESP);
 
 	(void)state;
-	send_times(reader, "HLEN {a}h\r\n", COMMANDS);
+	send_times(reader, COSTLY, COMMANDS);
 	send_times(writer, "HINCRBY {a}h n 1\r\n", COMMANDS);
 	poll_all(3);
 	assert_true(reader->paused && writer->paused);

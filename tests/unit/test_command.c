@@ -208,22 +208,6 @@ in_a_cluster_a_script_has_the_slot_of_its_keys(void **state)
 	expect_part(s, "EVAL \"return redis.call('get', '0')\" 0\n", "do not hash to the same slot");
 	expect_part(s, "EVAL \"#!lua flags=no-cluster\\nreturn 1\" 0\n", "'no-cluster' flag is set");
 	expect_part(s, "EVAL \"return 1\" 0\nDBSIZE\n", ":1\r\n:1\r\n");
-	/* A flush, even a malformed one, keeps these transactions from being delegated. */
-	expect_part(s, "WATCH n\nMULTI\nFLUSHDB x\nEVAL \"return 1\" 1 n\nEXEC\n", "cannot be atomic");
-	expect_part(s,
-	    "WATCH n\nMULTI\nFLUSHDB x\nEVAL \"return redis.call('incrby', KEYS[1], ARGV[1])\" 1 n 7\nEXEC\n",
-	    "*2\r\n-ERR syntax error\r\n:7\r\n");
-}
-
-static uint64_t
-delegated_runs(void)
-{
-	uint64_t runs = 0;
-
-	for (rig_node = 0; rig_node < fleet.node_count; rig_node++)
-		runs += rig_counter(COUNTER_DELEGATED_RUN);
-	rig_node = 0;
-	return runs;
 }
 
 static void
@@ -237,41 +221,6 @@ a_new_command_waits_for_its_level(void **state)
 	assert_int_equal(resp_handler_refusal(&command, &ring), RESP_REPLY_NEEDS_UPGRADE);
 	ring.feature_level = FEATURE_LATEST;
 	assert_int_equal(resp_handler_refusal(&command, &ring), RESP_REPLY_COMPOSED);
-}
-
-/* The keys have leaders on all nodes. */
-static void
-writes_to_a_hash_have_the_same_replies_as_operations(void **state)
-{
-	static const char *const script[][2] = { { "HSET %u a 1 b 2 a 3", ":2" }, { "HMSET %u c x b 9", "+OK" },
-		{ "HSETNX %u a 0", ":0" }, { "HSETNX %u d 0", ":1" }, { "HINCRBY %u a -5", ":-2" },
-		{ "HINCRBY %u c 1", "-ERR hash value is not an integer" }, { "HDEL %u c c none", ":1" },
-		{ "HINCRBY %u b 9223372036854775807", "-ERR increment or decrement would overflow" },
-		{ "HMSET %u a 1 b", "-ERR wrong number of arguments for 'hmset' command" },
-		{ "HVALS %u", "*3\r\n$2\r\n-2\r\n$1\r\n9\r\n$1\r\n0" },
-		{ "HDEL %u a b d", ":3" }, { "HDEL %u a", ":0" }, { "SETNX %u text", ":1" },
-		{ "HSET %u a 1", "-WRONGTYPE" }, { "DEL %u", ":1" } };
-	struct rig_stream *s = resp_connect(0);
-
-	(void)state;
-	for (uint32_t run = 0; run < 16; run++) {
-		const bool is_joined = run < 8;
-
-		for (uint32_t i = 0; i < sizeof script / sizeof script[0]; i++) {
-			const char *word = strchr(script[i][0], '%'), *replies;
-			const char *before =
-			    is_joined ? "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-ERR syntax error\r\n" : "";
-
-			/* A cluster cannot delegate a flush. */
-			rig_write(s, is_joined ? "MULTI\r\nFLUSHDB bad\r\n" : "");
-			resp_send(s, "%.*s%u%s", (int)(word - script[i][0]), script[i][0], run % 8, word + 2);
-			rig_write(s, is_joined ? "EXEC\r\n" : "");
-			replies = resp_replies(s);
-			assert_memory_equal(replies, before, strlen(before));
-			assert_memory_equal(replies + strlen(before), script[i][1], strlen(script[i][1]));
-		}
-		assert_int_equal(delegated_runs() > 0, !is_joined);
-	}
 }
 
 static void
@@ -331,7 +280,6 @@ main(void)
 		cmocka_unit_test(a_script_cannot_catch_a_lack_of_memory),
 		RESP_FLEET_TEST(in_a_cluster_a_script_has_the_slot_of_its_keys),
 		RESP_FLEET_TEST(a_new_command_waits_for_its_level),
-		RESP_FLEET_TEST(writes_to_a_hash_have_the_same_replies_as_operations),
 		cmocka_unit_test(wherever_its_light_work_ends_a_command_waits_for_its_turn),
 		cmocka_unit_test(a_stored_reply_is_right_or_missing),
 	};

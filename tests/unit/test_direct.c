@@ -136,7 +136,7 @@ static void
 both_ways_count_alike(void **state)
 {
 	static const enum counter counters[] = { COUNTER_CMD_GET, COUNTER_GET_HITS, COUNTER_GET_MISSES, COUNTER_CMD_SET,
-		COUNTER_CMD_DELETE, COUNTER_DELETE_HITS, COUNTER_DELETE_MISSES, COUNTER_DELEGATED_RUN };
+		COUNTER_CMD_DELETE, COUNTER_DELETE_HITS, COUNTER_DELETE_MISSES };
 	static const char *const commands[] = { "SCARD k", "SREM k a", "SADD k a", "SADD k a", "SISMEMBER k b",
 		"LPUSH k a", "SADD k b", "SREM k a b" };
 	uint64_t counted[sizeof counters / sizeof *counters];

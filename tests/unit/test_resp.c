@@ -221,7 +221,6 @@ test_a_transaction_longer_than_a_block(void **state)
 	resp_conn_reset(node, conn);
 	assert_false(holds_memory());
 
-	node->facts.non_atomic = NON_ATOMIC_ALL;
 	expect("WATCH k\r\nDEL k\r\n", "+OK\r\n:1\r\n");
 	queue_large(5);
 	expect("EXEC\r\nMULTI\r\nEXEC\r\nEXISTS k\r\n", "*-1\r\n+OK\r\n*0\r\n:0\r\n");
@@ -438,8 +437,8 @@ test_wait_tells_of_the_last_write(void **state)
 	expect("WAIT 1 0\r\nWAIT x 0\r\nWAIT 1 -1\r\n", ":0\r\n-ERR value is not an integer or out of range\r\n-ERR timeout is negative\r\n");
 	give_ring(false);
 	expect("SET a 1\r\nWAIT 1 0\r\n", "+OK\r\n:0\r\n");
+	numbered_ring(&ring, 7, 3, 3);
 	ring.table.copied = true;
-	ring.table.owner_count = 3;
 	memset(ring.table.synced, 7, sizeof ring.table.synced);
 	ring.table.synced[slot_of_key(view_text("b"))] = 5;
 	expect("WAIT 1 0\r\nSET a 1\r\nWAIT 1 0\r\nSET b 1\r\nWAIT 2 100\r\nGET a\r\nWAIT 2 100\r\nMSET a 1 b 1\r\nWAIT 1 0\r\nSET a 1\r\nWAIT 1 0\r\n",
@@ -796,28 +795,6 @@ test_a_time_that_has_passed_is_past_for_every_worker(void **state)
 	expect(text, ":-1\r\n");
 }
 
-/* As redis-py extends a lock. */
-static void
-test_a_time_to_live_is_extended_as_far_as_an_item_can_tell(void **state)
-{
-	static const char script[] = "if redis.call('get',KEYS[1])~=ARGV[1]then return 0 end local v1=redis.call('pttl',KEYS[1])"
-	    "if not v1 then v1=0 end if v1<0 then return 0 end if ARGV[3]=='0'then v2=ARGV[2]+v1 end redis.call('pexpire',KEYS[1],v2)return 1";
-	static const char *const more[] = { "281474976710656", "9223372036854775807" };
-	char text[512], ttl[32];
-
-	(void)state;
-	node->facts.scripts_off = true; /* only the recognizer adds to an expiry */
-	snprintf(ttl, sizeof ttl, "$2\r\nme\r\n:%llu\r\n", (1ull << 48) - 1 - (unsigned long long)node->now.wall_ms);
-	for (uint32_t i = 0; i < 2; i++) {
-		expect("SET l me PX 1000\r\n", "+OK\r\n");
-		snprintf(text, sizeof text, "*7\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$1\r\nl\r\n$2\r\nme\r\n$%zu\r\n%s\r\n$1\r\n0\r\n",
-		    strlen(script), script, strlen(more[i]), more[i]);
-		expect(text, ":1\r\n");
-		expect("GET l\r\nPTTL l\r\n", ttl);
-	}
-	node->facts.scripts_off = false;
-}
-
 #define ONE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int
@@ -836,7 +813,6 @@ main(void)
 		ONE(test_answers_about_the_ring_are_composed_once), ONE(test_scan_finds_keys_behind_what_has_expired),
 		ONE(test_keys_that_do_not_fit_name_the_limit),
 		ONE(test_time), ONE(test_a_time_that_has_passed_is_past_for_every_worker),
-		ONE(test_a_time_to_live_is_extended_as_far_as_an_item_can_tell),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -19,7 +19,7 @@ static struct script_cache *cache;
 static struct cached_script
 script_of(uint32_t number)
 {
-	struct cached_script script = { .known = (uint8_t)number, .len = (uint32_t)(prng_first(number) % LEN_MAX) };
+	struct cached_script script = { .is_known = number % 2, .len = (uint32_t)(prng_first(number) % LEN_MAX) };
 
 	seal_sha1(view_of(&number, sizeof number), script.sha1);
 	return script;
@@ -40,10 +40,11 @@ has(uint32_t number)
 	struct cached_script script = script_of(number), found = script;
 	uint8_t text[LEN_MAX];
 
-	found.len = found.known = 0;
+	found.len = found.is_known = 0;
 	if (!script_cache_find(cache, &found) || !script_cache_read(cache, &found, text))
 		return false;
-	CHECK(found.known == script.known && view_equal(view_of(text, found.len), view_of(noise + number, script.len)));
+	CHECK(found.is_known == script.is_known &&
+	    view_equal(view_of(text, found.len), view_of(noise + number, script.len)));
 	return true;
 }
 

@@ -384,25 +384,21 @@ an_exec_whose_guards_nobody_answered_is_not_nil(void **state)
 
 	(void)state;
 	s->service = SERVICE_RESP;
-	serve_reload(rig.workers[0]->s.serve, LEVEL_DEFAULT, NON_ATOMIC_ALL);
-	for (unsigned other = 1; other < 3; other++) { /* the queue's key is where the guard is, or elsewhere */
-		rig_write(s, keyed("SET %s 1\r\n", 1));
-		rig_write(s, keyed("WATCH %s\r\nMULTI\r\n", 1));
-		talk(s, keyed("SET %s 2\r\n", other), "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n");
-		fleet.deaf[1] = true;
-		talk(s, "EXEC\r\nPING\r\n", "");
-		fleet_wait(FORWARD_PATIENCE_NS);
-		rig_node = 0;
-		assert_string_equal(rig_read(s), other == 1 ? TIMED_OUT "+PONG\r\n" : READ_TIMED_OUT "+PONG\r\n");
-		fleet.deaf[1] = false;
-		rig_write(s, keyed("WATCH %s\r\nMULTI\r\n", 1));
-		talk(s, keyed("SET %s 3\r\n", other), "+OK\r\n+OK\r\n+QUEUED\r\n");
-		fleet.dead[1] = true;
-		talk(s, "EXEC\r\nPING\r\n", OWNER_DEAD "+PONG\r\n");
-		fleet.dead[1] = false;
-	}
+	rig_write(s, keyed("SET %s 1\r\n", 1));
+	rig_write(s, keyed("WATCH %s\r\nMULTI\r\n", 1));
+	talk(s, keyed("SET %s 2\r\n", 1), "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n");
+	fleet.deaf[1] = true;
+	talk(s, "EXEC\r\nPING\r\n", "");
+	fleet_wait(FORWARD_PATIENCE_NS);
+	rig_node = 0;
+	assert_string_equal(rig_read(s), TIMED_OUT "+PONG\r\n");
+	fleet.deaf[1] = false;
+	rig_write(s, keyed("WATCH %s\r\nMULTI\r\n", 1));
+	talk(s, keyed("SET %s 3\r\n", 1), "+OK\r\n+OK\r\n+QUEUED\r\n");
+	fleet.dead[1] = true;
+	talk(s, "EXEC\r\nPING\r\n", OWNER_DEAD "+PONG\r\n");
+	fleet.dead[1] = false;
 	talk(s, keyed("GET %s\r\n", 1), "$1\r\n1\r\n");
-	talk(s, keyed("GET %s\r\n", 2), "$-1\r\n");
 }
 
 /* Commands without a key in a guarded EXEC: nobody is to be asked for them, and they are not counted among what a guard holds back. */

@@ -89,19 +89,6 @@ the_error_of_a_long_command_counts_all_its_passes(void **state)
 }
 
 static void
-msetnx_does_not_take_a_failure_for_a_key_that_exists(void **state)
-{
-	struct rig_stream *s = resp_connect(0);
-
-	(void)state;
-	fleet.dead[2] = true;
-	serve_reload(rig.workers[0]->s.serve, LEVEL_DEFAULT, NON_ATOMIC_ALL);
-	resp_expect(s, REFUSED, "MSETNX %s 1 %s 1", key(1), key(2));
-	resp_expect(s, OK, "SET %s 1", key(1));
-	resp_expect(s, ":0\r\n", "MSETNX %s 1 %s 1", key(1), key(2));
-}
-
-static void
 a_dead_owner_is_an_error_for_redis_clients(void **state)
 {
 	static const char *const reads[][2] = {
@@ -256,7 +243,6 @@ main(void)
 		RESP_FLEET_TEST(a_command_that_has_changed_some_keys_says_so),
 		RESP_FLEET_TEST(only_a_command_that_is_alone_invites_a_retry),
 		RESP_FLEET_TEST(the_error_of_a_long_command_counts_all_its_passes),
-		RESP_FLEET_TEST(msetnx_does_not_take_a_failure_for_a_key_that_exists),
 		RESP_FLEET_TEST(a_dead_owner_is_an_error_for_redis_clients),
 		RESP_FLEET_TEST(a_read_that_times_out_does_not_speak_of_a_write),
 		RESP_FLEET_TEST(an_oversized_set_deletes_what_it_would_have_replaced),

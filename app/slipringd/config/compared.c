@@ -6,12 +6,13 @@
 #include "base/check.h"
 #include "base/now.h"
 #include "proto/level.h"
+#include "proto/stream_facts.h"
 #include "pubsub/keyspace.h"
 #include "ring/table.h"
 
 /* The order is part of the wire format, so append only. A witness uses only the first two. */
 enum {
-	AT_WRITES = 4, AT_READS, AT_PERSISTENCE, AT_EVICTION = 12, AT_USERS, AT_SENTINEL,
+	AT_WRITES = 4, AT_READS, AT_PERSISTENCE, AT_NON_ATOMIC = 10, AT_EVICTION = 12, AT_USERS, AT_SENTINEL,
 	AT_CUT_OFF, COUNT, WITNESS_COUNT = 2,
 };
 static const enum config_key compared[COUNT] = {
@@ -25,7 +26,7 @@ static const enum config_key compared[COUNT] = {
 	CONFIG_persistence_on_rollback,
 	CONFIG_persistence_recovery_wait,
 	CONFIG_resp_cluster,
-	CONFIG_resp_non_atomic,
+	[AT_NON_ATOMIC] = CONFIG_resp_non_atomic,
 	CONFIG_resp_notify_keyspace_events,
 	[AT_EVICTION] = CONFIG_eviction,
 	[AT_SENTINEL] = CONFIG_resp_sentinel_name, /* a digest; 0 without Sentinel */
@@ -53,6 +54,8 @@ encode(const struct key *key, const struct config *config)
 		    (uint32_t)ring_member_id(field, strlen(field)) | 1;
 	if (key->kind == KIND_TEXT)
 		return config_keyspace_events(config);
+	if (key == key_at(AT_NON_ATOMIC)) /* release 0.4.0 has 0 for plain, and 1 for a value that is gone */
+		return config->resp_non_atomic == NON_ATOMIC_NONE ? NON_ATOMIC_NONE : 0;
 	CHECK(key->kind == KIND_CHOICE);
 	return *(const uint32_t *)field;
 }
@@ -76,6 +79,8 @@ print(const struct key *key, uint32_t value, char *text, size_t size)
 		value_duration_print(value * NS_PER_MS, text, size);
 	else if (key == key_at(AT_SENTINEL))
 		snprintf(text, size, "the name with digest %08x", value);
+	else if (key == key_at(AT_NON_ATOMIC) && value != NON_ATOMIC_NONE)
+		snprintf(text, size, "%s", value == 0 ? "commands or plain" : "all");
 	else if (key->kind == KIND_TEXT)
 		print_keyspace_events(value, text, size);
 	else if (key->kind == KIND_BOOL)

@@ -192,6 +192,8 @@ set_choice(const struct key *key, uint32_t *field, const char *text, struct why 
 {
 	int index = choice_index(key->more, text);
 
+	if (index < 0 && strcmp(key->path, "resp.non_atomic") == 0 && strcmp(text, "all") == 0)
+		return value_refuse(why, "'all' could lose updates; use hash tags, or set writers: one");
 	if (index < 0)
 		return value_refuse(why, "'%.40s' is not one of the choices", text);
 	*field = (uint32_t)index;

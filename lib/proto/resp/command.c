@@ -2,6 +2,7 @@
 #include <ctype.h>
 
 #include "proto/resp/access/categories.h"
+#include "proto/resp/operation.h"
 #include "pubsub/keyspace.h"
 
 enum {
@@ -24,6 +25,12 @@ static const struct resp_command commands[RESP_VERB_COUNT] = {
 #define RESP_COMMAND(suffix, text, args, marks, from, to, by, family, release, parser, composer, ...) \
 	[RESP_##suffix] = { COLUMNS(suffix, text, args, marks, from, to, by, family, release, __VA_ARGS__), \
 		.parse = resp_parse_##parser, .compose = resp_compose_##composer },
+#define RESP_BOTH(suffix, text, args, marks, from, to, by, family, release, parser, composer, handler, ...) \
+	RESP_COMMAND(suffix, text, args, marks, from, to, by, family, release, parser, composer, __VA_ARGS__)
+#define RESP_OPERATION(suffix, text, args, marks, from, to, by, family, release, asks, answers, ...) \
+	[RESP_##suffix] = { COLUMNS(suffix, text, args, marks, from, to, by, family, release, __VA_ARGS__), \
+		.ask = resp_ask_##asks, .answer = resp_answer_##answers, \
+		.parse = resp_parse_operation, .compose = resp_compose_operation },
 #define RESP_HANDLED(suffix, text, args, marks, from, to, by, family, release, handler, of, reports, needs, ...) \
 	[RESP_##suffix] = { COLUMNS(suffix, text, args, marks | HANDLED, from, to, by, family, release, __VA_ARGS__), \
 		.type = TYPE_##of, .event = KEY_EVENT_##reports, .level = needs, \

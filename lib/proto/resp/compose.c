@@ -87,9 +87,13 @@ note_unfinished(struct resp_compose *c, const struct resp_run *run, uint32_t owe
 }
 
 static void
-compose_single(struct resp_compose *c, const struct resp_run *run)
+compose_delegated(struct resp_compose *c, const struct resp_run *run)
 {
-	if ((run->command->flags & RESP_FLAG_SCRIPT) || run->command->verb == RESP_SCRIPT_LOAD)
+	if (run->requests->local == RESP_REPLY_DELEGATED)
+		c->state->memory->text_at = c->state->memory->text.len;
+	if (run->command->verb == RESP_EXEC)
+		resp_compose_step(c, run);
+	else if ((run->command->flags & RESP_FLAG_SCRIPT) || run->command->verb == RESP_SCRIPT_LOAD)
 		resp_compose_script(c, run);
 	else
 		resp_compose_handled(c, run);
@@ -103,14 +107,12 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 	uint32_t owed = memory ? memory->owed : 0;
 	uint64_t before = written(c);
 
-	if (memory && run->requests->local == RESP_REPLY_DELEGATED && resp_falls_back(memory, run))
+	if (run->requests->local == RESP_REPLY_DELEGATED && resp_falls_back(run))
 		return;
 	if (ring && ring->table.copied && run->command &&
 	    ((run->command->flags & RESP_FLAG_WRITE) || run->requests->op == OP_COMMAND))
 		note_written(c, run, &ring->table);
 	c->out.muted = (c->state->shown & (RESP_SHOWN_MUTE | RESP_SHOWN_SKIP)) != 0;
-	if ((c->state->shown & RESP_SHOWN_VOID) && (run->requests->text_at & RESP_IN_TEXT))
-		return;
 	if (run->part) {
 		CHECK(memory);
 		run->first = memory->done == 0;
@@ -124,10 +126,9 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 	/* Whatever the operation: it is OP_ANSWERED when the request was asked for with others. */
 	if (run->command && (run->requests->local == RESP_REPLY_COMPOSED || run->requests->op == OP_FLUSH))
 		run->command->compose(c, run);
-	else if (run->requests->local == RESP_REPLY_DELEGATED)
-		resp_compose_delegated(c, run);
-	else if (run->command && run->requests->local == RESP_REPLY_SINGLE)
-		compose_single(c, run);
+	else if (run->command &&
+	    (run->requests->local == RESP_REPLY_DELEGATED || run->requests->local == RESP_REPLY_SINGLE))
+		compose_delegated(c, run);
 	else
 		resp_compose_reply(c, run);
 	if (memory)
@@ -137,14 +138,11 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 static void
 compose_and_account(struct resp_compose *c, struct resp_run *run)
 {
-	const bool is_measured = c->reply->facts->meter.stats != NULL; /* a nested connection is not */
+	const bool is_measured = c->reply->facts->meter.stats != NULL;
 	const struct resp_account account = is_measured ? resp_account_begin(c) : (struct resp_account){ 0 };
-	const bool is_void = (c->state->shown & RESP_SHOWN_VOID) && (run->requests->text_at & RESP_IN_TEXT);
 	struct resp_open_account *open = NULL;
 
 	compose_run(c, run);
-	if (is_void)
-		return;
 	if (run->command && response_has_parts(run->responses) && !resp_is_splicing(c->state))
 		open = resp_note_parts(c, run);
 	if (is_measured)
@@ -200,7 +198,6 @@ resp_compose_pass(struct stream_reply *reply)
 	}
 	reply->unfinished = reply->count - i;
 	c.state->composed = reply->unfinished ? (uint8_t)i : 0;
-	c.state->shown &= (uint16_t)~RESP_SHOWN_VOID;
 	resp_flush(&c.out);
 	reply->goes_on = resp_has_parts(c.state);
 	return !c.out.failed;

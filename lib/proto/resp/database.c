@@ -19,8 +19,8 @@ resp_database_of(const struct database_rules *rules, int64_t number, uint8_t *da
 	return RESP_REPLY_OK;
 }
 
-static enum resp_reply_code
-select_database(const struct database_rules *rules, struct view argument, uint8_t *database)
+enum resp_reply_code
+resp_select(const struct database_rules *rules, struct view argument, uint8_t *database)
 {
 	int64_t number;
 
@@ -32,7 +32,7 @@ select_database(const struct database_rules *rules, struct view argument, uint8_
 void
 resp_parse_select(struct resp_parse *p)
 {
-	resp_refuse(p, select_database(&p->pass->facts->databases, p->args.at[1], &p->state->database));
+	resp_refuse(p, resp_select(&p->pass->facts->databases, p->args.at[1], &p->state->database));
 }
 
 uint8_t
@@ -44,7 +44,7 @@ resp_database_after(const struct database_rules *rules, struct view commands, ui
 	for (; resp_read(commands, NULL, &args, &hole) == RESP_WHOLE;
 	    commands = view_after(commands, args.text.len))
 		if (args.count == 2 && resp_is(args.at[0], "select"))
-			select_database(rules, args.at[1], &database);
+			resp_select(rules, args.at[1], &database);
 	return database;
 }
 

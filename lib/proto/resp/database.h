@@ -14,6 +14,8 @@
 
 /* Returns RESP_REPLY_OK and sets *database, or the reason why a client cannot have the one of this number. */
 enum resp_reply_code resp_database_of(const struct database_rules *rules, int64_t number, uint8_t *database);
+/* The same for the argument of SELECT. */
+enum resp_reply_code resp_select(const struct database_rules *rules, struct view argument, uint8_t *database);
 /* The database that is selected after the commands of a transaction. */
 uint8_t resp_database_after(const struct database_rules *rules, struct view commands, uint8_t database);
 

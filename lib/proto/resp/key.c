@@ -1,69 +1,47 @@
-/* key.c - commands on keys whatever their values, and flushes. */
-#include "proto/resp/resp.h"
-
-#include "base/bytes.h"
+/* key.c - commands on keys whatever their values (operation.h), and flushes. */
+#include "proto/resp/operation.h"
 
 /* --- what is known of a key --------------------------------------------------------- */
 
-/* The key stands last in those that have a subcommand. */
-void
-resp_parse_meta(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_meta(const struct resp_args *, const struct now *, struct request *request)
 {
-	struct request *request = resp_key_request(p, OP_META, p->args.at[p->command->first]);
-
-	if (request && p->command->verb == RESP_OBJECT_FREQ)
-		request->delta = 1; /* request_wants_frequency() */
+	request->op = OP_META;
+	request->delta = request->verb == RESP_OBJECT_FREQ; /* request_wants_frequency() */
+	return RESP_REPLY_COMPOSED;
 }
 
-void
-resp_compose_type(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_type(const struct request *, const struct response *response, const struct now *)
 {
-	if (!resp_failed(c, run->responses))
-		resp_simple(&c->out,
-		    run->responses->status == OP_STATUS_OK ? type_facts(resp_type_of(run->responses))->name : "none");
+	return (struct resp_answer){ ANSWER_STATUS,
+		.text = response->status == OP_STATUS_OK ? type_facts(resp_type_of(response))->name : "none" };
 }
 
 /* TTL, PTTL, EXPIRETIME, PEXPIRETIME. */
-void
-resp_compose_ttl(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_ttl(const struct request *request, const struct response *response, const struct now *now)
 {
-	const struct response *response = run->responses;
-	enum resp_verb verb = run->command->verb;
-	uint64_t ms = response->expiry_ms, now = c->reply->now->wall_ms;
+	const enum resp_verb verb = request->verb;
+	uint64_t ms = response->expiry_ms;
 
-	if (resp_failed(c, response))
-		return;
-	if (response->status != OP_STATUS_OK || response->expiry_ms == 0) {
-		resp_integer(&c->out, response->status == OP_STATUS_OK ? -1 : -2);
-		return;
-	}
+	if (response->status != OP_STATUS_OK || ms == 0)
+		return answer_integer(response->status == OP_STATUS_OK ? -1 : -2);
 	if (verb == RESP_TTL || verb == RESP_PTTL)
-		ms = ms > now ? ms - now : 0;
+		ms = ms > now->wall_ms ? ms - now->wall_ms : 0;
 	else
-		ms = expiry_moved(ms, c->reply->now->stepped_ms);
+		ms = expiry_moved(ms, now->stepped_ms);
 	if (verb == RESP_TTL || verb == RESP_EXPIRETIME)
 		ms = (ms + 500) / 1000;
-	resp_integer(&c->out, (int64_t)ms);
+	return answer_integer((int64_t)ms);
 }
 
-/* A key that is missing, or a failure: answered. */
-static bool
-is_missing(struct resp_compose *c, const struct response *response)
+enum resp_reply_code
+resp_ask_encoding(const struct resp_args *, const struct now *, struct request *request)
 {
-	if (response->status == OP_STATUS_OK)
-		return false;
-	if (!resp_failed(c, response))
-		resp_null(c);
-	return true;
-}
-
-void
-resp_parse_object(struct resp_parse *p)
-{
-	struct request *request = resp_key_request(p, OP_GET, p->args.at[2]);
-
-	if (request)
-		request->flags = REQUEST_NO_BUMP;
+	request->op = OP_GET;
+	request->flags = REQUEST_NO_BUMP;
+	return RESP_REPLY_COMPOSED;
 }
 
 /* Redis keeps a collection of more members, or a longer one, in its general form. */
@@ -100,80 +78,63 @@ encoding_of(struct view value, enum value_type type, bool is_paged)
 	return type_facts(type)->large_encoding;
 }
 
-void
-resp_compose_object_encoding(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_encoding(const struct request *, const struct response *response, const struct now *)
 {
-	if (!is_missing(c, run->responses))
-		resp_bulk_text(&c->out, encoding_of(run->responses->value, resp_type_of(run->responses),
-		    tree_is_head(run->responses->client_flags, run->responses->value)));
+	if (response->status != OP_STATUS_OK)
+		return answer_null();
+	return (struct resp_answer){ ANSWER_TEXT, .text = encoding_of(response->value, resp_type_of(response),
+	    tree_is_head(response->client_flags, response->value)) };
 }
 
-void
-resp_compose_object_freq(struct resp_compose *c, const struct resp_run *run)
+/* OBJECT FREQ, IDLETIME, REFCOUNT. */
+struct resp_answer
+resp_answer_object(const struct request *request, const struct response *response, const struct now *)
 {
-	if (!is_missing(c, run->responses))
-		resp_integer(&c->out, (int64_t)run->responses->number);
+	if (response->status != OP_STATUS_OK)
+		return answer_null();
+	if (request->verb == RESP_OBJECT_IDLETIME)
+		return answer_error(RESP_REPLY_IDLE_LFU);
+	return answer_integer(request->verb == RESP_OBJECT_FREQ ? (int64_t)response->number : 1);
 }
 
-void
-resp_compose_object_idletime(struct resp_compose *c, const struct resp_run *run)
+enum resp_reply_code
+resp_ask_memory_usage(const struct resp_args *args, const struct now *, struct request *request)
 {
-	if (!is_missing(c, run->responses))
-		resp_reply(c, RESP_REPLY_IDLE_LFU);
-}
-
-void
-resp_compose_object_refcount(struct resp_compose *c, const struct resp_run *run)
-{
-	if (!is_missing(c, run->responses))
-		resp_integer(&c->out, 1);
-}
-
-void
-resp_parse_memory_usage(struct resp_parse *p)
-{
-	const struct view *args = p->args.at;
-	struct request *request;
 	int64_t samples;
 
-	for (uint32_t i = 3; i < p->args.held; i += 2) {
-		if (!resp_is(args[i], "samples") || i + 1 >= p->args.held) {
-			resp_refuse(p, RESP_REPLY_SYNTAX);
-			return;
-		}
-		if (!resp_number(args[i + 1], &samples)) {
-			resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-			return;
-		}
-		if (samples < 0) {
-			resp_refuse(p, RESP_REPLY_SYNTAX);
-			return;
-		}
+	for (uint32_t i = 3; i < args->held; i += 2) {
+		if (!resp_is(args->at[i], "samples") || i + 1 >= args->held)
+			return RESP_REPLY_SYNTAX;
+		if (!resp_number(args->at[i + 1], &samples))
+			return RESP_REPLY_NOT_INTEGER;
+		if (samples < 0)
+			return RESP_REPLY_SYNTAX;
 	}
-	request = resp_key_request(p, OP_META, args[2]);
-	if (request)
-		request->flags |= REQUEST_FLAT;
+	request->op = OP_META;
+	request->flags = REQUEST_FLAT;
+	return RESP_REPLY_COMPOSED;
 }
 
 /* An item's header and its position in the table (store/item.h, store/keymap.h), beside its key and value. */
 enum { ITEM_OVERHEAD = 28 + 28 };
 
-void
-resp_compose_memory_usage(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_memory_usage(const struct request *request, const struct response *response, const struct now *)
 {
-	const struct response *response = run->responses;
 	/* Without pages, `number` is only a count of reads up to 3. */
 	const uint64_t len = response->number > ITEM_OVERHEAD ? response->number : response->total_len;
 
-	if (!is_missing(c, response))
-		resp_integer(&c->out, (int64_t)(ITEM_OVERHEAD + run->requests->key.len + len));
+	if (response->status != OP_STATUS_OK)
+		return answer_null();
+	return answer_integer((int64_t)(ITEM_OVERHEAD + request->key.len + len));
 }
 
 /* --- expiries ----------------------------------------------------------------------- */
 
-/* NX XX GT LT behind the time; refused: false. */
-static bool
-conditions(struct resp_parse *p, uint32_t *options)
+/* NX XX GT LT behind the time. */
+static enum resp_reply_code
+read_conditions(const struct resp_args *args, struct request *request)
 {
 	static const struct {
 		const char *word;
@@ -182,84 +143,75 @@ conditions(struct resp_parse *p, uint32_t *options)
 		{ "nx", REQUEST_TTL_NONE }, { "xx", REQUEST_TTL_SOME }, { "gt", REQUEST_TTL_LATER }, { "lt", REQUEST_TTL_EARLIER },
 	};
 
-	*options = 0;
-	for (uint32_t i = 3; i < p->args.held; i++) {
+	for (uint32_t i = 3; i < args->held; i++) {
 		uint32_t k = 0;
 
-		while (k < 4 && !resp_is(p->args.at[i], words[k].word))
+		while (k < 4 && !resp_is(args->at[i], words[k].word))
 			k++;
 		if (k == 4) {
-			resp_refuse(p, RESP_REPLY_BAD_OPTION);
-			p->pass->requests[p->pass->count - 1].length = i;
-			return false;
+			request->length = i;
+			return RESP_REPLY_BAD_OPTION;
 		}
-		*options |= words[k].option;
+		request->options |= words[k].option;
 	}
-	if ((*options & REQUEST_TTL_NONE) && *options != REQUEST_TTL_NONE) {
-		resp_refuse(p, RESP_REPLY_NX_AND_XX);
-		return false;
-	}
-	if ((*options & REQUEST_TTL_LATER) && (*options & REQUEST_TTL_EARLIER)) {
-		resp_refuse(p, RESP_REPLY_GT_AND_LT);
-		return false;
-	}
-	return true;
+	if ((request->options & REQUEST_TTL_NONE) && request->options != REQUEST_TTL_NONE)
+		return RESP_REPLY_NX_AND_XX;
+	return (request->options & REQUEST_TTL_LATER) && (request->options & REQUEST_TTL_EARLIER) ?
+	    RESP_REPLY_GT_AND_LT : RESP_REPLY_COMPOSED;
 }
 
 /* EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT. A time that has passed deletes. */
-void
-resp_parse_expire(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_expire(const struct resp_args *args, const struct now *now, struct request *request)
 {
-	enum resp_verb verb = p->command->verb;
-	bool seconds = verb == RESP_EXPIRE || verb == RESP_EXPIREAT;
-	bool date = verb == RESP_EXPIREAT || verb == RESP_PEXPIREAT;
-	int64_t base = date ? 0 : (int64_t)p->pass->now->wall_ms, when;
-	struct request *request;
-	uint32_t options;
+	const enum resp_verb verb = request->verb;
+	const bool seconds = verb == RESP_EXPIRE || verb == RESP_EXPIREAT;
+	const bool date = verb == RESP_EXPIREAT || verb == RESP_PEXPIREAT;
+	const enum resp_reply_code code = read_conditions(args, request);
+	int64_t base = date ? 0 : (int64_t)now->wall_ms, when;
 
-	if (!conditions(p, &options))
-		return;
-	if (!resp_number(p->args.at[2], &when)) {
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-		return;
-	}
-	if ((seconds && __builtin_mul_overflow(when, 1000, &when)) || when > INT64_MAX - base) {
-		resp_refuse(p, RESP_REPLY_BAD_EXPIRY);
-		return;
-	}
-	when = date ? now_of_date(p->pass->now, when) : when + base;
-	request = resp_key_request(p, OP_TOUCH, p->args.at[1]);
-	if (!request)
-		return;
-	request->options = options | REQUEST_PAST;
-	request->expiry_ms = resp_expiry_at(p, when);
+	if (code != RESP_REPLY_COMPOSED)
+		return code;
+	if (!resp_number(args->at[2], &when))
+		return RESP_REPLY_NOT_INTEGER;
+	if ((seconds && __builtin_mul_overflow(when, 1000, &when)) || when > INT64_MAX - base)
+		return RESP_REPLY_BAD_EXPIRY;
+	when = date ? now_of_date(now, when) : when + base;
+	request->op = OP_TOUCH;
+	request->options |= REQUEST_PAST;
+	/* 1 stands for all times that have passed, because the clock of the key's owner may be behind ours. */
+	request->expiry_ms = when <= (int64_t)now->wall_ms ? 1 : expiry_at(when);
+	return RESP_REPLY_COMPOSED;
 }
 
-void
-resp_parse_persist(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_persist(const struct resp_args *, const struct now *, struct request *request)
 {
-	struct request *request = resp_key_request(p, OP_TOUCH, p->args.at[1]);
-
-	if (request)
-		request->options = REQUEST_TTL_SOME;
+	request->op = OP_TOUCH;
+	request->options = REQUEST_TTL_SOME;
+	return RESP_REPLY_COMPOSED;
 }
 
 /* 1: it was done. */
-void
-resp_compose_done(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_done(const struct request *, const struct response *response, const struct now *)
 {
-	if (!resp_failed(c, run->responses))
-		resp_integer(&c->out, run->responses->status == OP_STATUS_OK);
+	return answer_integer(response->status == OP_STATUS_OK);
 }
 
 /* --- all keys ----------------------------------------------------------------------- */
 
+bool
+resp_has_flush_options(const struct resp_args *args, uint32_t at)
+{
+	return args->count == at ||
+	    (args->count == at + 1 && (resp_is(args->at[at], "sync") || resp_is(args->at[at], "async")));
+}
+
 void
 resp_parse_flush(struct resp_parse *p)
 {
-	const struct resp_args *args = &p->args;
-
-	if (args->count == 1 || (args->count == 2 && (resp_is(args->at[1], "sync") || resp_is(args->at[1], "async"))))
+	if (resp_has_flush_options(&p->args, 1))
 		resp_request(p, OP_FLUSH)->client_flags =
 		    p->command->verb == RESP_FLUSHDB ? scope_of_database(p->state->database) : SCOPE_ALL;
 	else

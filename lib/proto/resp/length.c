@@ -28,9 +28,10 @@ takes_elements(const struct resp_command *command)
 	const enum resp_verb verb = command->verb;
 
 	if ((command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED)
-		return resp_reads_named_fields(verb);
+		return false;
 	return verb == RESP_PFADD || (command->type != TYPE_STRING && command->type != TYPE_ANY &&
-	    verb != RESP_SSCAN && verb != RESP_ZSCAN && verb != RESP_SLIPRING_XLOAD && verb != RESP_SLIPRING_HLOAD);
+	    verb != RESP_HSCAN && verb != RESP_SSCAN && verb != RESP_ZSCAN && verb != RESP_SLIPRING_XLOAD &&
+	    verb != RESP_SLIPRING_HLOAD);
 }
 
 enum resp_reply_code

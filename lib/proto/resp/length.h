@@ -15,13 +15,6 @@ resp_is_long(const struct resp_args *args)
 	return __builtin_expect(args->longest > VALUE_LEN_MAX || args->text.len > RESP_COMMAND_MAX, 0);
 }
 
-/* Such a command runs as a handler if its names are too long for one request. */
-static inline bool
-resp_reads_named_fields(enum resp_verb verb)
-{
-	return verb == RESP_HGET || verb == RESP_HEXISTS || verb == RESP_HSTRLEN || verb == RESP_HMGET;
-}
-
 /* Why a command may not have an argument of this length, or COMPOSED. With 0: why it may not be long at all. */
 enum resp_reply_code resp_length_refusal(const struct resp_command *command, uint32_t argument_len);
 /*

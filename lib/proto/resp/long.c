@@ -11,7 +11,6 @@
  * value (oversized.c).
  */
 #include "proto/resp/access/permit.h"
-#include "proto/resp/atomic.h"
 #include "proto/resp/database.h"
 #include "proto/resp/gather.h"
 #include "proto/resp/length.h"
@@ -61,7 +60,7 @@ resp_long_begin(struct resp_parse *p, const struct resp_hole *hole)
 		return false;
 	refused.error = RESP_REPLY_COMPOSED;
 	if ((args->count - 1) / (uint32_t)p->command->step <= FRAME_OPS_MAX ||
-	    resp_span_refusal(p, SPAN_PASSES, KIND_PLAIN) != RESP_REPLY_COMPOSED) {
+	    p->pass->facts->non_atomic == NON_ATOMIC_NONE) {
 		if (resp_gather_begin(p, &refused))
 			return true;
 		if (!is_large)

@@ -122,7 +122,7 @@ resp_forget_text(struct resp_memory *memory, struct blocks *blocks)
 	resp_piece_give(&memory->spent, blocks);
 	resp_forget_splice(memory, blocks);
 	memory->text_at = memory->text_count = 0;
-	memory->text_exec = memory->text_is_queue = false;
+	memory->text_is_queue = false;
 	memory->going = RESP_NONE;
 	memory->unfinished = false;
 	memory->owed = 0;

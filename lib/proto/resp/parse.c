@@ -7,7 +7,6 @@
 #include "proto/level.h"
 #include "proto/resp/access/permit.h"
 #include "proto/resp/database.h"
-#include "proto/resp/delegate/nested.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/delegate/splice.h"
@@ -195,6 +194,11 @@ queue_command(struct resp_parse *p)
 		resp_note_queued(p);
 	if (p->state->memory)
 		resp_survey_queued(&p->state->memory->survey, p);
+	p->queued_len = p->args.is_inline || p->is_gathered ? 0 :
+	    (p->queued_end == p->at ? p->queued_len : 0) + p->args.text.len;
+	p->queued_end = p->at + p->args.text.len;
+	if (!p->queued_key.data)
+		p->queued_key = resp_any_key(p->command, &p->args);
 }
 
 static bool
@@ -271,9 +275,7 @@ find_objection(struct resp_parse *p, bool is_whole)
 		if (refusal != RESP_REPLY_COMPOSED)
 			return refusal;
 	}
-	/* The sender of a delegated command has judged it. */
-	if (__builtin_expect(p->pass->facts->acl != NULL, 0) && !(p->state->mode & RESP_MODE_NESTED) &&
-	    !(is_whole ? resp_permits(p) : resp_permits_head(p)))
+	if (__builtin_expect(p->pass->facts->acl != NULL, 0) && !(is_whole ? resp_permits(p) : resp_permits_head(p)))
 		return RESP_REPLY_DENIED;
 	if (p->command->flags & RESP_FLAG_HANDLED) {
 		enum resp_reply_code refusal = resp_handler_refusal(p->command, p->pass->facts->ring);
@@ -318,9 +320,9 @@ set_level(const struct resp_parse *p, uint32_t first)
 	if (!(p->command->flags & RESP_FLAG_READ) || p->replayed)
 		return;
 	flags = p->state->mode & RESP_MODE_READONLY ? level_flags(LEVEL_ONE) :
-	    p->command->flags & RESP_FLAG_ANY_COPY ? resp_plain_read_flags(p->state) : 0;
+	    p->command->flags & (RESP_FLAG_ANY_COPY | RESP_FLAG_HANDLED) ? resp_plain_read_flags(p->state) : 0;
 	for (uint32_t i = first; i < pass->count; i++)
-		if (op_is_read(pass->requests[i].op) && request_level(&pass->requests[i]) == LEVEL_DEFAULT)
+		if (request_is_read(&pass->requests[i]) && request_level(&pass->requests[i]) == LEVEL_DEFAULT)
 			pass->requests[i].flags |= flags;
 }
 
@@ -363,15 +365,6 @@ resp_run_command(struct resp_parse *p)
 
 /* --- the connection's text ---------------------------------------------------------- */
 
-/* The text may come from another node, so it is checked here. */
-static void
-run_nested(struct resp_parse *p, enum resp_found found)
-{
-	if (found != RESP_WHOLE || p->args.is_inline || p->args.count == 0 ||
-	    resp_objection(p) != RESP_REPLY_COMPOSED || !resp_nested_parse_command(p))
-		p->pass->close = p->retry = true;
-}
-
 static void
 replay_command(struct resp_parse *p)
 {
@@ -382,16 +375,11 @@ replay_command(struct resp_parse *p)
 	enum resp_found found = resp_read_on(rest, RESP_FROM_TEXT, NULL, &p->args, &hole,
 	    memory->going != RESP_NONE ? &memory->whole : &none);
 
-	CHECK(found == RESP_WHOLE || (p->state->mode & RESP_MODE_NESTED));
+	CHECK(found == RESP_WHOLE);
 	if (memory->going != RESP_NONE) {
 		p->command = resp_command(memory->going);
 		p->stay = true;
 		p->command->parse(p);
-	} else if (p->state->mode & RESP_MODE_SCRIPT) {
-		CHECK(found == RESP_WHOLE);
-		resp_nested_parse_call(p);
-	} else if (p->state->mode & RESP_MODE_NESTED) {
-		run_nested(p, found);
 	} else {
 		resp_run_command(p);
 	}
@@ -399,8 +387,9 @@ replay_command(struct resp_parse *p)
 		memory->text_at += p->args.text.len;
 }
 
-void
-resp_parse_text(struct resp_parse *p)
+/* Commands of the connection's text, as many as have room. */
+static void
+parse_text(struct resp_parse *p)
 {
 	struct resp_memory *memory = p->state->memory;
 
@@ -573,7 +562,7 @@ parse_options_behind(struct resp_parse *p, struct resp_set_options *options)
 		resp_refuse(p, RESP_REPLY_SYNTAX);
 		return false;
 	}
-	return args->count == 0 || resp_set_options(p, args->at, args->held, false, options);
+	return args->count == 0 || resp_set_options(p, args->at, args->held, options);
 }
 
 static void
@@ -753,10 +742,7 @@ parse_general(struct stream_pass *pass)
 	if (memory && memory->expanded.bytes) /* its pass has been answered */
 		resp_piece_give(&memory->expanded, pass->blocks);
 	while (memory && resp_text_left(memory)) {
-		if (memory->text_exec) /* it has fallen back */
-			resp_exec_in_passes(&p);
-		else
-			resp_parse_text(&p);
+		parse_text(&p);
 		if (pass->count > 0)
 			return;
 		p.stop = pass->more = pass->settle = false; /* what went on had its answer already */
@@ -830,7 +816,7 @@ may_go_ahead(const struct stream_pass *pass)
 		if (!command || !resp_has_one_key(command) || (request->text_at & RESP_IN_TEXT))
 			return false;
 		if (request->op == OP_COMMAND &&
-		    (request->local != RESP_REPLY_SINGLE || !(command->flags & (RESP_FLAG_BRIEF | RESP_FLAG_HASH_WRITE))))
+		    (request->local != RESP_REPLY_SINGLE || !(command->flags & RESP_FLAG_BRIEF)))
 			return false;
 	}
 	return true;

@@ -384,7 +384,8 @@ resp_walk_next(struct resp_walk *walk, struct view *arg)
 	if (walk->index >= walk->args->count)
 		return false;
 	if (walk->args->is_inline) {
-		*arg = walk->args->at[walk->index++];
+		*arg = (walk->index < RESP_ARGS_HELD ? walk->args->at : walk->args->all)[walk->index];
+		walk->index++;
 		return true;
 	}
 	for (at++; *at != '\r'; at++)

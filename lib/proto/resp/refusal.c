@@ -70,6 +70,9 @@ static const struct {
 	{ RESP_REPLY_WAITS_FULL, REMEDY_TCP_MEMORY },
 	{ RESP_REPLY_ELEMENTS_MANY, REMEDY_NONE },
 	{ RESP_REPLY_GROUP_NAME_TOO_LONG, REMEDY_NONE },
+	{ RESP_REPLY_EXEC_CROSS_SLOT, REMEDY_WRITERS },
+	{ RESP_REPLY_EXEC_FLUSH, REMEDY_BY_ERROR },
+	{ RESP_REPLY_EXEC_TOO_LONG, REMEDY_BY_ERROR },
 };
 
 enum { LIMIT_COUNT = sizeof limits / sizeof *limits };
@@ -89,9 +92,7 @@ resp_note_limit(struct resp_compose *c, uint8_t limit)
 	const struct stream_facts *facts = c->reply->facts;
 	const char *command = c->run && c->run->command ? c->run->command->name : "a command";
 
-	if (facts && facts->met_limit)
-		*facts->met_limit = limit;
-	else if (limit > LIMIT_COUNT)
+	if (limit > LIMIT_COUNT)
 		stream_refuse(facts, command, "a limit of a later release", REMEDY_BY_ERROR);
 	else
 		stream_refuse(facts, command, resp_reply_text(limits[limit - 1].code) + 1, limits[limit - 1].remedy);
@@ -106,7 +107,7 @@ resp_note_error(struct resp_compose *c, enum resp_reply_code code)
 	limit = resp_limit_of(resp_reply_text(code));
 	if (limit != 0)
 		resp_note_limit(c, limit);
-	else if (c->reply->facts && !c->reply->facts->met_limit) /* a nested connection has no client */
+	else if (c->reply->facts)
 		refusal_count(&c->reply->facts->refusals, resp_busy_cause(code));
 }
 

@@ -288,6 +288,16 @@ moved(struct resp_compose *c, const struct resp_args *args, const struct resp_co
 	resp_format(&c->out, "-MOVED %u %s:%u\r\n", slot, resp_endpoint(node, host), stream_port(facts, node));
 }
 
+static void
+put_naming(struct resp_out *out, const char *error, struct view name)
+{
+	const uint32_t len = (uint32_t)strcspn(error, "%");
+
+	resp_put(out, error, len);
+	resp_sent(out, name, 128);
+	resp_format(out, "%s\r\n", error + len + 1);
+}
+
 /* Replies that name what was sent. */
 static void
 named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code code)
@@ -320,10 +330,10 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 		resp_text(out, " HELP.\r\n");
 		break;
 	case RESP_REPLY_ARITY:
-		resp_format(out, "-ERR wrong number of arguments for '%s' command\r\n", run->command->name);
-		break;
 	case RESP_REPLY_BAD_EXPIRY:
-		resp_format(out, "-ERR invalid expire time in '%s' command\r\n", run->command->name);
+	case RESP_REPLY_BAD_OPTION:
+		put_naming(out, resp_reply_text(code) + 1,
+		    code == RESP_REPLY_BAD_OPTION ? args.at[last] : view_text(run->command->name));
 		break;
 	case RESP_REPLY_SILENT:
 		resp_format(out, "-ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context\r\n",
@@ -336,12 +346,12 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 		moved(c, &args, run->command);
 		break;
 	default:
-		resp_text(out, code == RESP_REPLY_BAD_OPTION ? "-ERR Unsupported option " : code == RESP_REPLY_UNKNOWN_NODE ? "-ERR Unknown node " :
+		resp_text(out, code == RESP_REPLY_UNKNOWN_NODE ? "-ERR Unknown node " :
 		    code == RESP_REPLY_UNKNOWN_USER ? "-ERR No such user '" :
 		    code == RESP_REPLY_BAD_HELLO ? "-ERR Syntax error in HELLO option '" :
 		    code == RESP_REPLY_BAD_SETINFO ? "-ERR Unrecognized option '" : "-ERR Unknown client type '");
 		resp_sent(out, args.at[last], 128);
-		resp_text(out, code == RESP_REPLY_BAD_OPTION || code == RESP_REPLY_UNKNOWN_NODE ? "\r\n" : "'\r\n");
+		resp_text(out, code == RESP_REPLY_UNKNOWN_NODE ? "\r\n" : "'\r\n");
 		break;
 	}
 }
@@ -376,6 +386,15 @@ resp_reply(struct resp_compose *c, enum resp_reply_code code)
 	}
 }
 
+void
+resp_reply_naming(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code code)
+{
+	if (texts[code][0] == '%' && code != RESP_REPLY_NULL_BULK && code != RESP_REPLY_NULL_ARRAY)
+		named(c, run, code);
+	else
+		resp_reply(c, code);
+}
+
 static bool
 refuses_value(enum resp_reply_code code)
 {
@@ -394,10 +413,8 @@ resp_compose_reply(struct resp_compose *c, const struct resp_run *run)
 		code = RESP_REPLY_TOO_LARGE_KEPT;
 	if (code == RESP_REPLY_DENIED)
 		resp_compose_denied(c, run);
-	else if (texts[code][0] == '%' && code != RESP_REPLY_NULL_BULK && code != RESP_REPLY_NULL_ARRAY)
-		named(c, run, code);
 	else
-		resp_reply(c, code);
+		resp_reply_naming(c, run, code);
 }
 
 enum resp_reply_code
@@ -466,14 +483,5 @@ resp_failed(struct resp_compose *c, const struct response *response)
 	if (code == RESP_REPLY_COUNT)
 		return false;
 	resp_reply(c, code);
-	return true;
-}
-
-bool
-resp_string_failed(struct resp_compose *c, const struct response *response)
-{
-	if (!resp_is_collection(response))
-		return resp_failed(c, response);
-	resp_reply(c, RESP_REPLY_WRONG_TYPE);
 	return true;
 }

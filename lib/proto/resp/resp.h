@@ -47,7 +47,6 @@ enum {
 	RESP_LIBRARY_NAME_MAX = 128,
 	RESP_VERB_NAME_SIZE = 32,
 	RESP_SHA1_LEN = SEAL_SHA1_LEN,
-	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
 	/* Of a gathered command (gather.h), or a transaction. It leaves room for a script's source, or watched keys. */
 	RESP_TEXT_MAX = LONG_TEXT_MAX - VALUE_LEN_MAX,
 	/* The arguments of such a command, or the commands of such a step. A round reads them several times. */
@@ -90,12 +89,12 @@ enum resp_flag {
 	RESP_FLAG_ALWAYS_OK = 128, /* needs no memory and no key */
 	RESP_FLAG_NUMKEYS_1 = 256, /* argument 1 is the number of keys that follow it */
 	RESP_FLAG_NUMKEYS_2 = 512, /* argument 2 is */
-	RESP_FLAG_HANDLED = 1024,  /* has a handler (delegate/single.h) */
+	RESP_FLAG_HANDLED = 1024,  /* only its handler runs it (delegate/single.h) */
 	RESP_FLAG_PUBLISH = 2048,  /* publishes a message (pubsub.h) */
 	RESP_FLAG_SHARDED = 4096,  /* what stands in the places of keys are channels */
 	RESP_FLAG_BLOCKING = 8192, /* may wait for an element (delegate/blocking.h) */
 	RESP_FLAG_BRIEF = 1 << 14, /* its handler replies with one number or line */
-	RESP_FLAG_HASH_WRITE = 1 << 15, /* it can also be sent as an operation (hash_operation.h) */
+	RESP_FLAG_HASH_WRITE = 1 << 15, /* its length bounds its work, so resp.work_limit does not apply */
 	RESP_FLAG_STREAMS = 1 << 16,    /* its keys follow the word STREAMS, and an id for each follows them */
 	RESP_FLAG_ADMIN = 1 << 17,      /* MONITOR does not show it, and its categories are admin and dangerous */
 	/* The rights for its keys. Without these a READ needs %R, and any other command %RW (access/needs.c). */
@@ -117,9 +116,7 @@ enum resp_mode {
 	RESP_MODE_ASKING = 8,    /* the next command is served here, whoever owns its key */
 	RESP_MODE_READONLY = 16, /* any replica in sync may answer reads (proto/level.h) */
 	RESP_MODE_SUBSCRIBED = 32, /* over RESP2, little else can be asked then */
-	RESP_MODE_NESTED = 64,   /* the connection of delegate/nested.h */
-	RESP_MODE_SCRIPT = 128,  /* ... on which a script runs its commands */
-	RESP_MODE_ADMITTED = 256, /* stands for RESP_MODE_KNOWN at the Sentinel port (sentinel/port.h) */
+	RESP_MODE_ADMITTED = 64, /* stands for RESP_MODE_KNOWN at the Sentinel port (sentinel/port.h) */
 };
 
 /* The composer's. */
@@ -127,10 +124,9 @@ enum resp_shown {
 	RESP_SHOWN_3 = 1,        /* RESP3 */
 	RESP_SHOWN_MUTE = 2,     /* CLIENT REPLY OFF */
 	RESP_SHOWN_SKIP = 4,     /* CLIENT REPLY SKIP: the next command's reply */
-	RESP_SHOWN_VOID = 8,     /* a guard failed: what EXEC would have run is not answered */
-	RESP_SHOWN_TRACKS = 16,  /* CLIENT TRACKING ON */
-	RESP_SHOWN_LISTENS = 32, /* subscribed to anything */
-	RESP_SHOWN_MONITORS = 64,
+	RESP_SHOWN_TRACKS = 8,   /* CLIENT TRACKING ON */
+	RESP_SHOWN_LISTENS = 16, /* subscribed to anything */
+	RESP_SHOWN_MONITORS = 32,
 };
 
 struct resp_memory;
@@ -193,7 +189,7 @@ struct resp_tally {
 	uint16_t error;    /* enum resp_reply_code of the first failure; 0: none */
 };
 
-/* The state of a RENAME whose keys are on different workers (rename.c). */
+/* The state of a RENAME whose keys are in different slots (rename.c). */
 struct resp_rename {
 	uint64_t claimed_version; /* of the source item that it has claimed, or 0 */
 	uint64_t stored_version;  /* of the item that it has stored at the destination, or 0 */
@@ -205,12 +201,11 @@ struct resp_rename {
 	uint64_t handle;
 	uint32_t parts_left;
 	bool is_large;
-	bool takes_passes;        /* although one worker has both keys */
 };
 
 /* What is known of commands that may be delegated (delegate/delegate.h). All zero: there are none yet. */
 struct resp_survey {
-	uint32_t keys;
+	uint32_t commands, keys;
 	uint16_t slot;
 	uint8_t database;       /* with `selects` and a users file: that of the next command */
 	bool writes : 1;
@@ -218,7 +213,7 @@ struct resp_survey {
 	bool has_scripts : 1;
 	bool selects : 1;
 	/* of a transaction (delegate/step_text.h) */
-	bool must_stay : 1;     /* it may not be delegated */
+	bool misplaces_flush : 1; /* no step can have one of its flushes */
 	bool lists : 1;         /* its step has a listing */
 	bool flushes : 1;
 	bool splices : 1;       /* the connection runs some of its commands, among them: */
@@ -240,15 +235,11 @@ struct resp_memory {
 	struct resp_piece keys;       /* of the last pass, with their prefixes (database.h) */
 	uint32_t text_at, text_count; /* commands */
 	bool text_is_queue;           /* EXEC has made it */
-	bool text_exec;               /* EXEC has delegated it */
-	uint8_t text_limit;           /* enum step_limit that it has exceeded at its owner, if it writes */
-	uint8_t text_database;        /* that was selected before EXEC */
 	/* the command that goes on */
 	uint16_t going;               /* its verb, or RESP_NONE */
 	uint8_t phase;                /* how far it is, where that is more than a number */
-	uint8_t script;               /* ... and the number of its script */
-	bool failed;                  /* composer: a guard failed */
-	uint16_t refused;             /* composer: failed, or a RENAME is undone: the reply; enum resp_reply_code */
+	bool failed;                  /* composer: an earlier part has failed */
+	uint16_t refused;             /* composer: the reply of a RENAME that is undone; enum resp_reply_code */
 	struct resp_tally tally;      /* composer */
 	bool finished;                /* composer: there is nothing more to be asked */
 	bool unfinished;              /* composer: a part of a reply was composed, and the rest is still to come */
@@ -282,10 +273,7 @@ struct resp_memory {
 	struct resp_gather gather;
 	/* words of an inline command that was quoted */
 	struct resp_piece words;
-	/*
-	 * a value that no argument has as it is: fields of a hash, what RENAME has read. Its command ends the pass, and
-	 * its composer gives it back
-	 */
+	/* what RENAME has read, or the key of oversized.c. Its command ends the pass, and its composer gives it back */
 	struct resp_piece made;
 	struct resp_piece replaced; /* what RENAME has overwritten */
 	struct resp_rename rename;
@@ -306,8 +294,9 @@ struct resp_args {
 	uint32_t held;      /* of them in `at` */
 	uint32_t longest;   /* of the arguments that were read, unless it is below 100 */
 	bool quoted;        /* words stand in the piece, not in text */
-	bool is_inline;
+	bool is_inline;     /* text is no RESP array, so the arguments are only in `at` and `all` */
 	struct view at[RESP_ARGS_HELD];
+	const struct view *all; /* only of a script's command */
 };
 
 enum resp_found {
@@ -415,6 +404,7 @@ resp_hex_digit(uint8_t c)
 struct resp_parse;
 struct resp_compose;
 struct resp_run;
+struct resp_answer;
 
 struct resp_command {
 	char name[RESP_VERB_NAME_SIZE]; /* padded with zeros */
@@ -426,6 +416,10 @@ struct resp_command {
 	const char *group, *since, *syntax, *summary;
 	void (*parse)(struct resp_parse *p);
 	void (*compose)(struct resp_compose *c, const struct resp_run *run);
+	/* of a command that is one operation (operation.h) */
+	enum resp_reply_code (*ask)(const struct resp_args *args, const struct now *now, struct request *request);
+	struct resp_answer (*answer)(const struct request *request, const struct response *response,
+	    const struct now *now);
 };
 
 const struct resp_command *resp_command(enum resp_verb verb);
@@ -474,6 +468,16 @@ resp_is_listing(const struct resp_command *command)
 	return verb == RESP_SCAN || verb == RESP_KEYS || verb == RESP_DBSIZE || verb == RESP_RANDOMKEY;
 }
 
+/* Whether its handler may run at any worker or replica that has its key as one flat value. */
+static inline bool
+resp_reads_one_collection(const struct resp_command *command)
+{
+	const uint32_t both = RESP_FLAG_HANDLED | RESP_FLAG_READ;
+
+	return (command->flags & both) == both && resp_has_one_key(command) && command->type != TYPE_STRING &&
+	    command->type != TYPE_ANY && command->type != TYPE_STREAM;
+}
+
 static inline bool
 resp_is_flush(const struct resp_command *command)
 {
@@ -499,6 +503,8 @@ struct resp_parse {
 	bool may_be_long;     /* the pass has a read whose reply may come in parts */
 	uint8_t reply_shares; /* that the pass's delegated commands have taken (delegate/single.c) */
 	bool stay;            /* it goes on: the next pass is its */
+	uint32_t queued_len, queued_end; /* the last commands that were queued stand there in the input, as they are */
+	struct view queued_key;          /* the first key that the pass has queued for their transaction */
 	struct acl_denial denial; /* with RESP_REPLY_DENIED (access/permit.h) */
 	struct resp_args args;
 };
@@ -511,15 +517,6 @@ resp_parse_begin(struct resp_parse *p, struct stream_pass *pass)
 	p->state = resp_state(pass->state);
 }
 
-/* Whether the command at hand is queued in a transaction that may run as one joined pass (transaction.c). */
-static inline bool
-resp_may_be_joined(const struct resp_parse *p)
-{
-	return p->replayed && p->pass->count > 0 && p->pass->requests->verb == RESP_EXEC &&
-	    !p->state->memory->survey.crosses_slots;
-}
-
-/* The connection's memory, taken if there is none; NULL: no block. */
 /* The flag for a connection's plain reads. Its leaders must see them while it tracks or watches keys. */
 static inline uint32_t
 resp_plain_read_flags(const struct resp_state *state)
@@ -531,6 +528,7 @@ resp_plain_read_flags(const struct resp_state *state)
 /* Writes an inline command that has more words than it holds as an array. `words` is that of its reading. */
 void resp_write_words(struct writer *out, const struct resp_args *args, struct resp_piece *words);
 
+/* The connection's memory, taken if there is none; NULL: no block. */
 struct resp_memory *resp_memory(struct resp_state *state, struct blocks *blocks);
 bool resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size);
 /* Makes it a long text, or lets that grow. */
@@ -550,7 +548,9 @@ resp_piece_reader(const struct resp_piece *piece)
 struct request *resp_request(struct resp_parse *p, enum op op);
 /* ... with a key; NULL: the key is not one, and that is the reply. */
 struct request *resp_key_request(struct resp_parse *p, enum op op, struct view key);
-/* ... of a command of many keys: for one of them; of value-less commands `value` is empty. */
+/* Sets the operation with which a command of many keys treats each. */
+void resp_each_operation(struct request *request);
+/* Its request for one of them; of value-less commands `value` is empty. */
 void resp_each_request(struct resp_parse *p, struct view key, struct view value, uint8_t part);
 /* Refuses a command of many keys if one of them is not valid. Returns whether it has. */
 bool resp_refuse_bad_key(struct resp_parse *p);
@@ -592,14 +592,10 @@ void resp_long_take_item(struct resp_parse *p);
 void resp_long_refuse_item(struct resp_parse *p, const struct resp_hole *hole);
 /* Likewise, a command. Returns false unless it is an MSET. */
 bool resp_long_refuse_gathered(struct resp_parse *p, const struct resp_hole *hole);
-/* Runs the transaction in the connection's text without delegating it. */
-void resp_exec_in_passes(struct resp_parse *p);
 /* Refuses the command at p->at with the hole's error, and skips the rest of it. */
 void resp_stop_refused(struct resp_parse *p, const struct resp_hole *hole);
 /* The protocol is broken: the connection ends with the hole's error. */
 void resp_stop_broken(struct resp_parse *p, const struct resp_hole *hole);
-/* Commands of the connection's text, as many as have room. */
-void resp_parse_text(struct resp_parse *p);
 /* Takes the next command from a transaction's text. Returns NULL at the end. */
 const struct resp_command *resp_next_queued(struct view *text, struct resp_args *args);
 
@@ -624,11 +620,6 @@ void resp_release(struct stream_state *state, struct blocks *blocks);
 
 /* An expiry from an argument: seconds or milliseconds, absolute or from now on. False: refused. */
 bool resp_expiry(struct resp_parse *p, struct view arg, bool seconds, bool absolute, uint64_t *expiry_ms);
-/*
- * A point in time, in ms, as an expiry. 1 stands for all that have passed: the clock of the key's owner may be behind
- * ours.
- */
-uint64_t resp_expiry_at(const struct resp_parse *p, int64_t ms);
 /* What follows a value in SET, or the key in GETEX; refused: false. */
 struct resp_set_options {
 	bool nx, xx, get, keep_ttl, persist;
@@ -636,8 +627,7 @@ struct resp_set_options {
 	uint64_t expiry_ms;
 	struct view equal; /* IFEQ; data NULL: it was not given */
 };
-bool resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, bool getex,
-    struct resp_set_options *options);
+bool resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, struct resp_set_options *options);
 /* The same for a handler. Returns the error, or COMPOSED. */
 enum resp_reply_code resp_read_set_options(const struct now *now, const struct view *args, uint32_t count, bool getex,
     struct resp_set_options *options);
@@ -650,6 +640,9 @@ void resp_set_request(struct request *request, enum resp_verb verb, const struct
 enum { RESP_IFEQ_REQUESTS = 3 };
 void resp_set_if_equal(struct resp_parse *p, struct view equal);
 
+/* Whether nothing but SYNC or ASYNC stands from argument `at` on. */
+bool resp_has_flush_options(const struct resp_args *args, uint32_t at);
+
 /* Arguments of SCAN and its kin, from the cursor on, which is argument `at`. */
 struct resp_scan {
 	uint64_t cursor;
@@ -661,6 +654,9 @@ struct resp_scan {
 	bool no_values;            /* HSCAN returns only the names of fields */
 };
 enum resp_reply_code resp_scan_options(const struct resp_args *args, uint32_t at, struct resp_scan *scan);
+/* What a pattern begins with, whatever matches it. */
+struct view resp_pattern_prefix(struct view pattern);
+enum { RESP_SCAN_PAGES = 16 }; /* that one SCAN looks at */
 
 /* --- composing ---------------------------------------------------------------------- */
 
@@ -747,6 +743,8 @@ void resp_put_gathered(struct resp_compose *c, struct resp_out *elements, uint64
 /* Output gathered apart, for resp_verbatim or an array whose length is not known. */
 void resp_out_begin(struct resp_out *out, struct blocks *blocks, struct outq *queue);
 void resp_reply(struct resp_compose *c, enum resp_reply_code code);
+/* The same for a reply that may name the command or an argument. */
+void resp_reply_naming(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code code);
 /* The error a status comes to; false: it is none. */
 bool resp_failed(struct resp_compose *c, const struct response *response);
 /* The type of the value that a GET or META has found, or a write has returned; TYPE_STRING if there is none. */
@@ -764,8 +762,6 @@ resp_is_collection(const struct response *response)
 {
 	return resp_type_of(response) != TYPE_STRING;
 }
-/* As resp_failed, for who has read a string: a collection is an error, too. */
-bool resp_string_failed(struct resp_compose *c, const struct response *response);
 /* The error of a node that is not NODE_SERVING. */
 enum resp_reply_code resp_condition_error(const struct stream_facts *facts);
 /* The error that a status is; RESP_REPLY_COUNT: it is none. */
@@ -788,11 +784,6 @@ bool resp_may_write(const struct resp_run *run);
 bool resp_any_failed(struct resp_compose *c, const struct resp_run *run);
 /* The error of a command that has failed, with what it has changed. */
 void resp_reply_tally(struct resp_compose *c, const struct resp_tally *tally);
-/*
- * The reply to a command whose guards are this run: `changed` if one of them has found another value, or else the
- * error of one that nobody answered. RESP_REPLY_COUNT: all guards hold.
- */
-enum resp_reply_code resp_guards_refusal(const struct resp_run *run, enum resp_reply_code changed);
 /* The composer of the protocol. */
 bool resp_compose_pass(struct stream_reply *reply);
 /* A run is about to be composed: notes which of its keys the client may cache. */
@@ -832,7 +823,6 @@ const struct stream_node *resp_elsewhere(const struct stream_facts *facts, uint1
 
 /* --- scripts ------------------------------------------------------------------------ */
 
-
 static inline bool
 resp_is_read_only_script(const struct resp_command *command)
 {
@@ -844,47 +834,6 @@ resp_command_writes(const struct resp_command *command)
 {
 	return (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) && !resp_is_read_only_script(command);
 }
-
-/* What the executor does for a known script. Its arguments 1 and 2 are mostly a value and a time to live. */
-enum resp_action {
-	RESP_SCRIPT_UNKNOWN,
-	RESP_SCRIPT_DELETE, RESP_SCRIPT_DELETE_TELL, RESP_SCRIPT_DELETE_ALL,
-	RESP_SCRIPT_SWAP, RESP_SCRIPT_SWAP_MS, RESP_SCRIPT_SWAP_S,
-	RESP_SCRIPT_PEXPIRE, RESP_SCRIPT_EXPIRE, RESP_SCRIPT_EXTEND, RESP_SCRIPT_EXTEND_ALL,
-	RESP_SCRIPT_ACQUIRE_ALL, RESP_SCRIPT_ACQUIRE, RESP_SCRIPT_ACQUIRE_S, RESP_SCRIPT_OBTAIN, RESP_SCRIPT_LOCK,
-	RESP_SCRIPT_TELL,
-	RESP_SCRIPT_INCRBY, RESP_SCRIPT_INCRBY_PRESENT, RESP_SCRIPT_ENTRY,
-	RESP_SCRIPT_COUNT, RESP_SCRIPT_HIT, RESP_SCRIPT_HIT_ANEW, RESP_SCRIPT_COUNT_ANEW,
-};
-
-/* The number of a script that counts within some time. */
-enum resp_count {
-	/* the argument that is added; 0: it is 1. The time is the other one, or the first */
-	RESP_COUNT_BY = 3,
-	RESP_COUNT_SECONDS = 1 << 2,   /* ... and in seconds */
-	RESP_COUNT_IF = 3 << 3,        /* when it begins; 0: each time */
-	RESP_COUNT_IF_FIRST = 1 << 3,  /* when the sum is what was added */
-	RESP_COUNT_IF_NONE = 2 << 3,   /* when the key has none */
-	RESP_COUNT_TELLS = 3 << 5,     /* beside the sum; 0: nothing */
-	RESP_COUNT_TELLS_S = 1 << 5,   /* the seconds left */
-	RESP_COUNT_TELLS_MS = 2 << 5,
-	RESP_COUNT = 1 << 7,           /* set in each; others are places in script.def */
-};
-
-struct resp_script {
-	uint8_t action;          /* enum resp_action */
-	uint8_t keys, args;      /* how many it has; keys 0: any number */
-	uint16_t done, otherwise; /* enum resp_reply_code, where the action has no reply of its own */
-	const char *text;
-};
-
-/* The number of the known script (script.def) that a text of at most RESP_SCRIPT_LEN_MAX bytes is; 0: none. */
-uint8_t resp_script_of(struct view text);
-const struct resp_script *resp_script(uint8_t number);
-/* ... of a script that counts, by its tokens. */
-uint8_t resp_script_count_of(struct view tokens);
-/* Makes the requests for the command at hand, which names a known script and so many keys. */
-void resp_run_known_script(struct resp_parse *p, uint8_t number, uint32_t keys);
 
 /* --- parsers and composers of commands ---------------------------------------------- */
 

@@ -63,6 +63,8 @@ is_alone(const struct resp_compose *c)
 
 	if (run->count < c->reply->count || run->part || has_other_input(c->reply))
 		return false;
+	if (memory && memory->text_is_queue && (run->requests->text_at & RESP_IN_TEXT))
+		return false; /* it is an element of EXEC's reply */
 	if (memory && memory->going != RESP_NONE && memory->going != run->requests->verb)
 		return false; /* the pass has taken the next command too */
 	/* A large value, or a command of several passes, is not part of this pass's input. */

@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "base/spin.h"
 
-/* An entry has the SHA-1 and 32 bits for length and `known`, and then the text. Positions count words, from 1. */
+/* An entry has the SHA-1 and 32 bits for length and `is_known`, and then the text. Positions count words, from 1. */
 enum { RING_WORDS = SCRIPT_CACHE_BYTES / 8, HEAD_WORDS = 3, HEAD_LEN = 8 * HEAD_WORDS };
 
 struct script_cache {
@@ -87,7 +87,7 @@ find_way(struct script_cache *cache, struct cached_script *script)
 		read_bytes(cache, position, head, sizeof head);
 		if (memcmp(head, script->sha1, SCRIPT_SHA1_LEN) != 0 || age_of(cache, position) >= RING_WORDS)
 			continue;
-		script->known = head[SCRIPT_SHA1_LEN];
+		script->is_known = head[SCRIPT_SHA1_LEN];
 		script->len = load_le32(head + SCRIPT_SHA1_LEN) >> 8;
 		script->position = position;
 		return way;
@@ -121,7 +121,7 @@ append(struct script_cache *cache, _Atomic uint64_t *entry, const struct cached_
 	uint8_t head[HEAD_LEN];
 
 	memcpy(head, script->sha1, SCRIPT_SHA1_LEN);
-	store_le32(head + SCRIPT_SHA1_LEN, script->len << 8 | script->known);
+	store_le32(head + SCRIPT_SHA1_LEN, script->len << 8 | script->is_known);
 	write_bytes(cache, position, head, sizeof head);
 	write_bytes(cache, position + HEAD_WORDS, text, script->len);
 	atomic_store_explicit(entry, position, memory_order_release);

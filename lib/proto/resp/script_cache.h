@@ -17,7 +17,7 @@ enum { SCRIPT_CACHE_BYTES = 8 << 20, SCRIPT_CACHE_SETS = 2048, SCRIPT_CACHE_WAYS
 
 struct cached_script {
 	uint8_t sha1[SCRIPT_SHA1_LEN];
-	uint8_t known;     /* resp_script_of() */
+	bool is_known;     /* with resp.scripts off (script_text.h) */
 	uint32_t len;
 	uint64_t position; /* the cache's own */
 };

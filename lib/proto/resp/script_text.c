@@ -5,32 +5,16 @@
  * lower case, pcall as call, variables as v1, v2... in the order they are declared. What has several common spellings
  * is given one of them (`rules`, `simple`, brackets round a condition). The outcome is looked up in script.def.
  */
+#include "proto/resp/script_text.h"
+
 #include <ctype.h>
 
 #include "proto/resp/resp.h"
 
-#define GET "redis.call('get',KEYS[1])"
-#define SETNX "redis.call('setnx',KEYS[1],ARGV[1])"
-#define PTTL "redis.call('pttl',KEYS[1])"
-#define DELETED "redis.call('del',KEYS[1])return 1"
-#define SWAPPED "redis.call('set',KEYS[1],ARGV[2]"
-#define RENEWED "redis.call('pexpire',KEYS[1],ARGV[2])return 1"
-#define EXPIRE "redis.call('expire',KEYS[1],ARGV[2])"
-#define RENEWED_S EXPIRE "return 1"
-
-static const struct resp_script scripts[] = {
-	{ .action = RESP_SCRIPT_UNKNOWN },
-#define RESP_SCRIPT(what, key_count, arg_count, yes, no, canonical) \
-	{ RESP_SCRIPT_##what, key_count, arg_count, RESP_REPLY_##yes, RESP_REPLY_##no, canonical },
+static const char *const scripts[] = {
+#define RESP_SCRIPT(text) text,
 #include "proto/resp/script.def"
 #undef RESP_SCRIPT
-};
-_Static_assert(sizeof scripts / sizeof scripts[0] <= RESP_COUNT, "a script's number is a byte");
-
-/* By whether an argument is added. */
-static const struct resp_script counts[] = {
-	{ .action = RESP_SCRIPT_COUNT, .keys = 1, .args = 1 },
-	{ .action = RESP_SCRIPT_COUNT, .keys = 1, .args = 2 },
 };
 
 /* What a text has come to end with is written so instead. Both mean the same in a script that returns on each of its ways. */
@@ -53,6 +37,7 @@ static const struct {
 	{ "redis.call('setex',KEYS[1],ARGV[3],ARGV[2])", SWAPPED ",'ex',ARGV[3])" },
 	{ "tonumber(v1)", "v1" },
 	{ "local v1 v1=", "local v1=" },
+	{ "if ARGV[3]=='0'then v2=", "local v2=ARGV[2]if ARGV[3]=='0'then v2=" }, /* its declaration was left out */
 	{ "v1<=0", "v1<0" }, /* a time left: what has none left is gone */
 	{ "v2<=0", "v2<0" },
 	/* A counter is made with its time, or gets it afterwards. */
@@ -83,7 +68,7 @@ static const char *const simple[] = {
 	"KEYS[1]", "ARGV[1]", "ARGV[2]", "ARGV[3]", "tonumber(ARGV[1])", "tonumber(ARGV[2])", "tonumber(ARGV[3])", GET, "redis.call('exists',KEYS[1])", SETNX,
 };
 
-enum { TEXT_MAX = 512, NAMES_MAX = 6 };
+enum { TEXT_MAX = SCRIPT_OWN_SIZE - 1, CLIENT_TEXT_MAX = 4096, NAMES_MAX = 6 };
 
 struct name {
 	struct view name;
@@ -96,7 +81,7 @@ struct name {
 struct tokens {
 	struct view text;
 	uint32_t at;
-	char out[TEXT_MAX];
+	char *out;
 	uint32_t len;
 	struct name names[NAMES_MAX];
 	uint32_t name_count, variable_count;
@@ -355,16 +340,30 @@ put_word(struct tokens *t)
 
 /* --- the text ----------------------------------------------------------------------- */
 
-const struct resp_script *
-resp_script(uint8_t number)
+/* Whether a text is one of the spellings of a script of script.def. */
+static bool
+is_spelling(const char *script, const char *text)
 {
-	return number & RESP_COUNT ? &counts[(number & RESP_COUNT_BY) != 0] : &scripts[number];
+	static const char choice[] = ONE_OF(OR); /* its beginning, separator and end */
+
+	for (; *script != choice[0]; script++) {
+		if (*script == choice[1] || *script == choice[2])
+			script = strchr(script, choice[2]);
+		else if (*script != *text++)
+			return false;
+		else if (*script == 0)
+			return true;
+	}
+	for (; *script != choice[2]; script += 1 + strcspn(script + 1, choice + 1))
+		if (is_spelling(script + 1, text))
+			return true;
+	return false;
 }
 
-uint8_t
-resp_script_of(struct view text)
+uint32_t
+script_own_text(struct view text, char own[SCRIPT_OWN_SIZE])
 {
-	struct tokens t = { .text = text, .local_at = TEXT_MAX };
+	struct tokens t = { .text = text, .out = own, .local_at = TEXT_MAX, .failed = text.len > CLIENT_TEXT_MAX };
 
 	while (t.at < text.len && !t.failed) {
 		uint8_t c = text.data[t.at];
@@ -386,8 +385,9 @@ resp_script_of(struct view text)
 		t.failed |= has_lost_effect(&t.names[i]);
 	if (t.len > 3 && memcmp(t.out + t.len - 3, "end", 3) == 0)
 		put_text(&t, " return false"); /* what returns nothing returns nil */
-	for (uint8_t i = 1; i < sizeof scripts / sizeof scripts[0] && !t.failed; i++)
-		if (view_equal(view_of(t.out, t.len), view_text(scripts[i].text)))
-			return i;
-	return t.failed ? 0 : resp_script_count_of(view_of(t.out, t.len));
+	own[t.len] = 0;
+	for (size_t i = 0; i < sizeof scripts / sizeof *scripts && !t.failed && strlen(own) == t.len; i++)
+		if (is_spelling(scripts[i], own))
+			return t.len;
+	return 0;
 }

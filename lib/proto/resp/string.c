@@ -1,17 +1,10 @@
-/* string.c - commands on values: GET, SET and their kin, counters, ranges, several keys at once. */
+/* string.c - commands on one string: GET, SET and their kin, counters and ranges (operation.h). */
 #include "proto/large_string.h"
-#include "proto/resp/atomic.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/length.h"
-#include "proto/resp/refusal.h"
+#include "proto/resp/operation.h"
 
 /* --- expiries ----------------------------------------------------------------------- */
-
-uint64_t
-resp_expiry_at(const struct resp_parse *p, int64_t ms)
-{
-	return ms <= (int64_t)p->pass->now->wall_ms ? 1 : expiry_at(ms);
-}
 
 static enum resp_reply_code
 read_expiry(const struct now *now, struct view arg, bool seconds, bool absolute, uint64_t *expiry_ms)
@@ -88,10 +81,9 @@ resp_read_set_options(const struct now *now, const struct view *args, uint32_t c
 }
 
 bool
-resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, bool getex,
-    struct resp_set_options *options)
+resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, struct resp_set_options *options)
 {
-	return is_accepted(p, resp_read_set_options(p->pass->now, args, count, getex, options));
+	return is_accepted(p, resp_read_set_options(p->pass->now, args, count, false, options));
 }
 
 /* --- one value ---------------------------------------------------------------------- */
@@ -130,51 +122,57 @@ resp_set_if_equal(struct resp_parse *p, struct view equal)
 	*resp_request(p, OP_SET) = set;
 }
 
-void
-resp_parse_get(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_set_if(const struct resp_args *args, const struct now *now, struct request *request, struct view *equal)
 {
-	resp_key_request(p, OP_GET, p->args.at[1]);
+	const bool has_ttl = request->verb == RESP_SETEX || request->verb == RESP_PSETEX;
+	struct resp_set_options options = { .has_expiry = has_ttl };
+	enum resp_reply_code code = RESP_REPLY_COMPOSED;
+
+	if (has_ttl)
+		code = read_expiry(now, args->at[2], request->verb == RESP_SETEX, false, &options.expiry_ms);
+	else if (args->count > args->held)
+		code = RESP_REPLY_SYNTAX;
+	else if (args->count > 3)
+		code = resp_read_set_options(now, args->at + 3, args->count - 3, false, &options);
+	resp_set_request(request, request->verb, &options);
+	request->value = args->at[has_ttl ? 3 : 2];
+	*equal = options.equal;
+	return code;
 }
 
-/* Only the owner can compare and store long values as one step. Returns whether the command goes there. */
-static bool
-delegates_comparison(struct resp_parse *p)
+/* SETNX, SETEX, PSETEX, GETSET. */
+enum resp_reply_code
+resp_ask_set(const struct resp_args *args, const struct now *now, struct request *request)
 {
-	if (!resp_is_long(&p->args) || (p->state->mode & RESP_MODE_NESTED))
-		return false;
-	resp_delegate_handled(p);
-	return true;
+	return resp_ask_set_if(args, now, request, &(struct view){ 0 });
 }
 
-/* SET, SETNX, SETEX, PSETEX, GETSET. */
+struct resp_answer
+resp_answer_set(const struct request *request, const struct response *response, const struct now *)
+{
+	if (request->verb == RESP_SETNX)
+		return answer_integer(response->status == OP_STATUS_OK);
+	if (request->options & REQUEST_OLD)
+		return (struct resp_answer){ .kind = response->has_item ? ANSWER_VALUE : ANSWER_NULL };
+	return response->status == OP_STATUS_OK ? (struct resp_answer){ ANSWER_STATUS, .text = "OK" } : answer_null();
+}
+
 void
 resp_parse_set(struct resp_parse *p)
 {
-	enum resp_verb verb = p->command->verb;
-	const struct view *args = p->args.at;
-	struct resp_set_options options = { 0 };
-	bool has_ttl = verb == RESP_SETEX || verb == RESP_PSETEX;
-	struct request *request;
+	struct request *request = resp_request(p, OP_NONE);
+	struct view equal;
 
-	if (has_ttl) {
-		options.has_expiry = true;
-		if (!resp_expiry(p, args[2], verb == RESP_SETEX, false, &options.expiry_ms))
-			return;
-	} else if (p->args.count > p->args.held) {
-		resp_refuse(p, RESP_REPLY_SYNTAX);
+	if (!resp_finish_request(p, request, resp_ask_set_if(&p->args, p->pass->now, request, &equal)) || !equal.data)
 		return;
-	} else if (p->args.count > 3 && !resp_set_options(p, args + 3, p->args.count - 3, false, &options)) {
+	if (!resp_is_long(&p->args) && resp_room(p, RESP_IFEQ_REQUESTS - 1)) {
+		resp_set_if_equal(p, equal);
 		return;
 	}
-	if (options.equal.data && (delegates_comparison(p) || !resp_room(p, RESP_IFEQ_REQUESTS)))
-		return;
-	request = resp_key_request(p, OP_SET, args[1]);
-	if (!request)
-		return;
-	resp_set_request(request, verb, &options);
-	request->value = args[has_ttl ? 3 : 2];
-	if (options.equal.data)
-		resp_set_if_equal(p, options.equal);
+	p->pass->count--;
+	if (!p->retry) /* only a step can compare and store long values at once */
+		resp_delegate_handled(p);
 }
 
 void
@@ -182,516 +180,174 @@ resp_compose_set(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct response *response = &run->responses[run->count - 1];
 
-	if (resp_failed(c, response))
-		return;
-	if (run->count == RESP_IFEQ_REQUESTS && response->status == OP_STATUS_OK &&
-	    run->requests[1].value.len <= VALUE_LEN_MAX)
+	if (run->count < RESP_IFEQ_REQUESTS)
+		resp_put_answer(c, run, response,
+		    resp_answer_to(run->command, &run->requests[run->count - 1], response, c->reply->now));
+	else if (response->status == OP_STATUS_OK)
 		resp_bulk(&c->out, run->requests[1].value); /* the guard has found that this was there */
-	else if (run->count == RESP_IFEQ_REQUESTS)
-		resp_compose_value(c, run);
-	else if (run->command->verb == RESP_SETNX)
-		resp_integer(&c->out, response->status == OP_STATUS_OK);
-	else if ((run->requests->options & REQUEST_OLD) && response->has_item)
-		resp_value(c, response);
-	else if ((run->requests->options & REQUEST_OLD) || response->status != OP_STATUS_OK)
-		resp_null(c);
-	else
-		resp_simple(&c->out, "OK");
+	else if (!resp_failed(c, response))
+		resp_put_answer(c, run, run->responses,
+		    resp_answer_to(resp_command(RESP_GET), run->requests, run->responses, c->reply->now));
 }
 
-void
-resp_compose_value(struct resp_compose *c, const struct resp_run *run)
+enum resp_reply_code
+resp_ask_get(const struct resp_args *, const struct now *, struct request *request)
 {
-	const struct response *response = run->responses;
-
-	if (response->status == OP_STATUS_OK && !resp_is_collection(response))
-		resp_value(c, response);
-	else if (!resp_string_failed(c, response))
-		resp_null(c);
+	request->op = OP_GET;
+	return RESP_REPLY_COMPOSED;
 }
 
-void
-resp_compose_getex(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_value(const struct request *, const struct response *response, const struct now *)
 {
-	struct request complaint =
-	    { .op = OP_NONE, .local = (uint16_t)run->requests->length, .text_at = run->requests->text_at };
-	struct resp_run alone = { .command = run->command, .requests = &complaint, .responses = run->responses, .count = 1 };
-
-	if (run->requests->length != 0 && run->responses->status == OP_STATUS_OK && !resp_is_collection(run->responses))
-		resp_compose_reply(c, &alone);
-	else
-		resp_compose_value(c, run);
+	if (response->status != OP_STATUS_OK)
+		return answer_null();
+	return resp_is_collection(response) ? answer_error(RESP_REPLY_WRONG_TYPE) :
+	    (struct resp_answer){ .kind = ANSWER_VALUE };
 }
 
-void
-resp_parse_getdel(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_getdel(const struct resp_args *, const struct now *, struct request *request)
 {
-	struct request *request = resp_key_request(p, OP_DELETE, p->args.at[1]);
-
-	if (request)
-		request->options = REQUEST_OLD;
+	request->op = OP_DELETE;
+	request->options = REQUEST_OLD;
+	return RESP_REPLY_COMPOSED;
 }
 
-void
-resp_parse_delifeq(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_delifeq(const struct resp_args *args, const struct now *, struct request *request)
 {
-	struct request *request = delegates_comparison(p) ? NULL : resp_key_request(p, OP_DELETE, p->args.at[1]);
-
-	if (!request)
-		return;
+	request->op = OP_DELETE;
 	request->options = REQUEST_COMPARE;
-	request->value = p->args.at[2];
+	request->value = args->at[2];
+	return RESP_REPLY_COMPOSED;
 }
 
-void
-resp_parse_getex(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_getex(const struct resp_args *args, const struct now *now, struct request *request)
 {
 	struct resp_set_options options = { 0 };
-	struct request *request;
+	const enum resp_reply_code code = args->count > args->held ? RESP_REPLY_SYNTAX :
+	    resp_read_set_options(now, args->at + 2, args->count - 2, true, &options);
 
-	if (p->args.count > p->args.held) {
-		resp_refuse(p, RESP_REPLY_SYNTAX);
-		return;
-	}
-	if (!resp_set_options(p, p->args.at + 2, p->args.count - 2, true, &options)) {
-		request = &p->pass->requests[p->pass->count - 1];
-		if (request->local == RESP_REPLY_SYNTAX || !resp_is_key(p->args.at[1]))
-			return;
+	if (code == RESP_REPLY_COMPOSED) {
+		request->op = options.has_expiry || options.persist ? OP_GAT : OP_GET;
+		request->expiry_ms = options.expiry_ms;
+		request->options = REQUEST_PAST;
+	} else if (code != RESP_REPLY_SYNTAX) {
 		/* Redis looks for the key before it looks at the time: the complaint is for a key that is there. */
 		request->op = OP_META;
-		request->key = p->args.at[1];
-		request->length = request->local;
-		request->local = 0;
-		return;
+		request->length = code;
 	}
-	request = resp_key_request(p, options.has_expiry || options.persist ? OP_GAT : OP_GET, p->args.at[1]);
-	if (!request)
-		return;
-	request->expiry_ms = options.expiry_ms;
-	request->options = REQUEST_PAST;
+	return code == RESP_REPLY_SYNTAX ? code : RESP_REPLY_COMPOSED;
+}
+
+struct resp_answer
+resp_answer_getex(const struct request *request, const struct response *response, const struct now *now)
+{
+	const struct resp_answer answer = resp_answer_value(request, response, now);
+
+	return request->length != 0 && answer.kind == ANSWER_VALUE ? answer_error(request->length) : answer;
 }
 
 /* --- counters ----------------------------------------------------------------------- */
 
 /* INCR, DECR, INCRBY, DECRBY. */
-void
-resp_parse_count(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_count(const struct resp_args *args, const struct now *, struct request *request)
 {
-	enum resp_verb verb = p->command->verb;
-	bool down = verb == RESP_DECR || verb == RESP_DECRBY;
-	struct request *request;
+	const bool down = request->verb == RESP_DECR || request->verb == RESP_DECRBY;
 	int64_t delta = 1;
 
-	if (p->args.count == 3 && !resp_number(p->args.at[2], &delta)) {
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-		return;
-	}
-	if (down && delta == INT64_MIN) {
-		resp_refuse(p, RESP_REPLY_DECR_OVERFLOW);
-		return;
-	}
-	request = resp_key_request(p, OP_INCR, p->args.at[1]);
-	if (!request)
-		return;
+	if (args->count == 3 && !resp_number(args->at[2], &delta))
+		return RESP_REPLY_NOT_INTEGER;
+	if (down && delta == INT64_MIN)
+		return RESP_REPLY_DECR_OVERFLOW;
+	request->op = OP_INCR;
 	request->options = REQUEST_SIGNED;
 	request->delta = (uint64_t)(down ? -delta : delta);
+	return RESP_REPLY_COMPOSED;
 }
 
-void
-resp_compose_number(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_count(const struct request *, const struct response *response, const struct now *)
 {
-	const struct response *response = run->responses;
-
-	if (response->status == OP_STATUS_BAD_RANGE)
-		resp_reply(c, RESP_REPLY_OVERFLOW);
-	else if (!resp_failed(c, response))
-		resp_integer(&c->out, (int64_t)response->number);
+	return answer_integer((int64_t)response->number);
 }
 
-void
-resp_parse_incrbyfloat(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_incrbyfloat(const struct resp_args *args, const struct now *, struct request *request)
 {
-	struct request *request = resp_key_request(p, OP_INCR, p->args.at[1]);
-
-	if (!request)
-		return;
+	request->op = OP_INCR;
 	request->options = REQUEST_FLOAT;
-	request->value = p->args.at[2];
-}
-
-void
-resp_compose_float(struct resp_compose *c, const struct resp_run *run)
-{
-	const struct response *response = run->responses;
-
-	if (response->status == OP_STATUS_NOT_A_NUMBER)
-		resp_reply(c, RESP_REPLY_NOT_FLOAT);
-	else if (response->status == OP_STATUS_BAD_RANGE)
-		resp_reply(c, RESP_REPLY_NOT_FINITE);
-	else if (!resp_failed(c, response))
-		resp_bulk(&c->out, response->value);
+	request->value = args->at[2];
+	return RESP_REPLY_COMPOSED;
 }
 
 /* --- parts of a value --------------------------------------------------------------- */
 
-void
-resp_parse_append(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_append(const struct resp_args *args, const struct now *, struct request *request)
 {
-	struct request *request = resp_key_request(p, OP_APPEND, p->args.at[1]);
-
-	if (!request)
-		return;
+	request->op = OP_APPEND;
 	request->options = REQUEST_CREATE_EMPTY;
-	request->flags |= REQUEST_MAY_PAGE;
-	request->value = p->args.at[2];
-	p->pass->settle = true; /* a write of pages may have to wait */
+	request->flags = REQUEST_MAY_PAGE;
+	request->value = args->at[2];
+	return RESP_REPLY_COMPOSED;
 }
 
-void
-resp_compose_append(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_append(const struct request *, const struct response *response, const struct now *)
 {
-	if (run->responses->status == OP_STATUS_NOT_STORED) /* a missing key would have been made */
-		resp_reply(c, RESP_REPLY_WRONG_TYPE);
-	else if (!resp_failed(c, run->responses))
-		resp_integer(&c->out, run->responses->total_len);
+	if (response->status == OP_STATUS_NOT_STORED) /* a missing key would have been made */
+		return answer_error(RESP_REPLY_WRONG_TYPE);
+	return answer_integer(response->total_len);
 }
 
-void
-resp_compose_strlen(struct resp_compose *c, const struct resp_run *run)
+/* STRLEN, SETRANGE. */
+struct resp_answer
+resp_answer_length(const struct request *, const struct response *response, const struct now *)
 {
-	if (!resp_string_failed(c, run->responses))
-		resp_integer(&c->out, run->responses->status == OP_STATUS_OK ? run->responses->total_len : 0);
+	if (resp_is_collection(response))
+		return answer_error(RESP_REPLY_WRONG_TYPE);
+	return answer_integer(response->status == OP_STATUS_OK ? response->total_len : 0);
 }
 
-void
-resp_parse_getrange(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_getrange(const struct resp_args *args, const struct now *, struct request *request)
 {
-	struct request *request;
 	int64_t first, last;
 
-	if (!resp_number(p->args.at[2], &first) || !resp_number(p->args.at[3], &last))
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-	else if ((request = resp_key_request(p, OP_GET, p->args.at[1])))
-		request_want_bytes(request, first, last);
+	if (!resp_number(args->at[2], &first) || !resp_number(args->at[3], &last))
+		return RESP_REPLY_NOT_INTEGER;
+	request->op = OP_GET;
+	request_want_bytes(request, first, last);
+	return RESP_REPLY_COMPOSED;
 }
 
-/* The owner has cut a large string already. */
-void
-resp_compose_getrange(struct resp_compose *c, const struct resp_run *run)
+struct resp_answer
+resp_answer_getrange(const struct request *, const struct response *response, const struct now *)
 {
-	struct response part = *run->responses;
-
-	if (part.status != OP_STATUS_OK || resp_is_collection(&part)) {
-		if (!resp_string_failed(c, &part))
-			resp_bulk_text(&c->out, "");
-		return;
-	}
-	if (part.total_len <= VALUE_LEN_MAX) {
-		const struct byte_range range = request_bytes(run->requests, part.value.len);
-
-		part.value = view_of(range.len > 0 ? part.value.data + range.from : NULL, range.len);
-		part.client_flags = 0;
-	}
-	resp_value(c, &part);
+	if (response->status != OP_STATUS_OK)
+		return (struct resp_answer){ ANSWER_TEXT, .text = "" };
+	return resp_is_collection(response) ? answer_error(RESP_REPLY_WRONG_TYPE) :
+	    (struct resp_answer){ .kind = ANSWER_RANGE };
 }
 
-void
-resp_parse_setrange(struct resp_parse *p)
+enum resp_reply_code
+resp_ask_setrange(const struct resp_args *args, const struct now *, struct request *request)
 {
-	struct view value = p->args.at[3];
-	struct request *request;
+	const struct view value = args->at[3];
 	int64_t offset;
 
-	if (!resp_number(p->args.at[2], &offset)) {
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-	} else if (offset < 0) {
-		resp_refuse(p, RESP_REPLY_BAD_OFFSET);
-	} else if (value.len == 0) {
-		resp_key_request(p, OP_META, p->args.at[1]);
-	} else if (offset > STRING_LEN_MAX - (int64_t)value.len) {
-		resp_refuse(p, RESP_REPLY_TOO_LARGE);
-	} else if ((request = resp_key_request(p, OP_SETRANGE, p->args.at[1]))) {
-		request->offset = (uint32_t)offset;
-		request->value = value;
-		p->pass->settle = true; /* as for APPEND */
-	}
-}
-
-void
-resp_compose_setrange(struct resp_compose *c, const struct resp_run *run)
-{
-	resp_compose_strlen(c, run);
-}
-
-/* --- several keys ------------------------------------------------------------------- */
-
-/* The operation for one key of a command of many. */
-static enum op
-op_of(enum resp_verb verb)
-{
-	switch (verb) {
-	case RESP_DEL:
-	case RESP_UNLINK:
-		return OP_DELETE;
-	case RESP_MSET:
-		return OP_SET;
-	case RESP_EXISTS:
-	case RESP_WATCH:
-		return OP_META;
-	default: /* MGET, TOUCH */
-		return OP_GET;
-	}
-}
-
-void
-resp_each_request(struct resp_parse *p, struct view key, struct view value, uint8_t part)
-{
-	struct request *request = resp_request(p, op_of(p->command->verb));
-
-	request->key = key;
+	if (!resp_number(args->at[2], &offset))
+		return RESP_REPLY_NOT_INTEGER;
+	if (offset < 0)
+		return RESP_REPLY_BAD_OFFSET;
+	request->op = value.len > 0 ? OP_SETRANGE : OP_META;
+	if (value.len == 0)
+		return RESP_REPLY_COMPOSED;
+	request->offset = (uint32_t)offset;
 	request->value = value;
-	request->initial = part;
-	if (p->command->verb == RESP_TOUCH)
-		request->flags = REQUEST_NO_VALUE;
-}
-
-/* Asks for as many keys as have room, from where the walk stands. */
-static uint32_t
-ask_keys(struct resp_parse *p, struct resp_walk *walk, uint8_t part)
-{
-	uint32_t asked = 0;
-	struct view key;
-
-	while (p->pass->count < FRAME_OPS_MAX && resp_walk_next(walk, &key)) {
-		struct view value = { 0 };
-
-		if (p->command->step == 2)
-			resp_walk_next(walk, &value);
-		resp_each_request(p, key, value, part);
-		asked++;
-	}
-	return asked;
-}
-
-bool
-resp_refuse_bad_key(struct resp_parse *p)
-{
-	struct resp_walk walk = resp_walk_from(&p->args, 1);
-	struct view key, value;
-
-	while (resp_walk_next(&walk, &key)) {
-		if (!resp_is_key(key)) {
-			resp_refuse(p, resp_key_error(key));
-			return true;
-		}
-		if (p->command->step == 2)
-			resp_walk_next(&walk, &value);
-	}
-	return false;
-}
-
-/* Only a delegated write is rolled back. That takes longer, and is worth it where a full node is no exception. */
-static bool
-wants_rollback(const struct resp_parse *p, uint32_t pairs)
-{
-	return pairs > 1 && p->pass->facts->may_be_full;
-}
-
-static void
-begin_each(struct resp_parse *p, uint32_t step, uint32_t n)
-{
-	const bool is_long = n > FRAME_OPS_MAX || (n > 1 && resp_is_long(&p->args));
-	struct resp_walk walk = resp_walk_from(&p->args, 1);
-	enum resp_span span;
-
-	if ((is_long || (step == 2 && wants_rollback(p, n))) && !resp_reads_at_replicas(p) && resp_delegate_command(p))
-		return;
-	span = resp_span_max(resp_span_of_keys(p, 1, step, n), is_long ? SPAN_PASSES : SPAN_ATOMIC);
-	if (n > 1 && resp_refuse_span(p, resp_exceeds_message(p, p->args.text.len) ? SPAN_PASSES : span, KIND_PLAIN))
-		return;
-	if (n > FRAME_OPS_MAX) {
-		resp_go_on(p);
-	} else if (resp_room(p, n)) {
-		ask_keys(p, &walk, 0);
-		if (span == SPAN_ATOMIC)
-			resp_join(p, p->pass->count - n);
-	}
-}
-
-/* DEL, UNLINK, EXISTS, TOUCH, MGET, MSET: one request a key. */
-void
-resp_parse_each(struct resp_parse *p)
-{
-	uint32_t step = (uint32_t)p->command->step, n = (p->args.count - 1) / step;
-	struct resp_memory *memory = p->state->memory;
-	struct resp_walk walk;
-
-	if (p->replayed && memory->going != RESP_NONE) {
-		walk = (struct resp_walk){ &p->args, 1 + memory->next * step, memory->next_at };
-		if (memory->next == 0)
-			walk = resp_walk_from(&p->args, 1);
-		memory->total = n;
-		memory->next += ask_keys(p, &walk, RESP_PART);
-		memory->next_at = walk.at;
-		p->stop = true;
-		if (memory->next == n)
-			resp_went_on(p);
-	} else if (step == 2 && p->args.count % 2 == 0) {
-		resp_refuse(p, RESP_REPLY_ARITY);
-	} else if (!resp_refuse_bad_key(p)) {
-		begin_each(p, step, n);
-	}
-}
-
-void
-resp_compose_sum(struct resp_compose *c, const struct resp_run *run)
-{
-	uint64_t sum = 0;
-
-	if (resp_any_failed(c, run))
-		return;
-	for (uint32_t i = 0; i < run->count; i++)
-		sum += run->responses[i].status == OP_STATUS_OK;
-	if (run->part)
-		sum = c->state->memory->sum += sum;
-	if (run->last)
-		resp_integer(&c->out, (int64_t)sum);
-}
-
-/*
- * A client takes any element for a value or a miss, so a failure replaces the whole reply. If earlier parts have been
- * sent already, closing the connection is the only way left to report it.
- */
-static bool
-mget_failed(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_memory *memory = c->state->memory;
-
-	if (run->part && memory->failed)
-		return true;
-	for (uint32_t i = 0; i < run->count; i++) {
-		enum resp_reply_code code = resp_error_of(run->responses[i].status);
-
-		if (code == RESP_REPLY_COUNT)
-			continue;
-		if (run->first)
-			resp_reply(c, code);
-		else if (!c->out.muted)
-			resp_break_reply(c, code);
-		if (run->part)
-			memory->failed = true;
-		return true;
-	}
-	return false;
-}
-
-void
-resp_compose_mget(struct resp_compose *c, const struct resp_run *run)
-{
-	if (mget_failed(c, run))
-		return;
-	if (run->first)
-		resp_array(&c->out, run->part ? c->state->memory->total : run->count);
-	for (uint32_t i = 0; i < run->count; i++) {
-		if (run->responses[i].status == OP_STATUS_OK && !resp_is_collection(&run->responses[i]))
-			resp_value(c, &run->responses[i]);
-		else
-			resp_null(c);
-	}
-}
-
-void
-resp_compose_mset(struct resp_compose *c, const struct resp_run *run)
-{
-	if (!resp_any_failed(c, run) && run->last)
-		resp_simple(&c->out, "OK");
-}
-
-/* --- MSETNX ------------------------------------------------------------------------- */
-
-enum { GUARDS_FIRST, SETS_THEN };
-
-/* Asks for as many pairs as have room: that the key is missing, or the value's SET. */
-static void
-ask_pairs(struct resp_parse *p, struct resp_walk *walk, enum op op, uint8_t part)
-{
-	struct view key, value;
-
-	while (p->pass->count < FRAME_OPS_MAX && resp_walk_next(walk, &key) && resp_walk_next(walk, &value)) {
-		struct request *request = resp_request(p, op);
-
-		request->key = key;
-		request->initial = part;
-		if (op == OP_SET)
-			request->value = value;
-	}
-}
-
-/* Guards, then SETs. If they cannot be one step, the guards get passes of their own, and others may come between. */
-static void
-begin_msetnx(struct resp_parse *p, uint32_t pairs)
-{
-	enum resp_span span = resp_span_max(resp_span_of_keys(p, 1, 2, pairs),
-	    2 * pairs > FRAME_OPS_MAX || resp_is_long(&p->args) ? SPAN_PASSES : SPAN_ATOMIC);
-	struct resp_walk guards = resp_walk_from(&p->args, 1), sets = guards;
-	uint32_t first = p->pass->count;
-
-	if (((span == SPAN_PASSES || wants_rollback(p, pairs)) && resp_delegate_command(p)) ||
-	    resp_refuse_span(p, span, KIND_CONDITIONAL))
-		return;
-	if (!resp_has_one_owner(span)) {
-		resp_go_on(p);
-	} else if (resp_room(p, 2 * pairs)) {
-		ask_pairs(p, &guards, OP_GUARD, 0);
-		ask_pairs(p, &sets, OP_SET, 0);
-		for (uint32_t i = 0; i < pairs; i++)
-			p->pass->requests[first + i].length = 2 * pairs - i - 1;
-		resp_join(p, first);
-	}
-}
-
-static void
-continue_msetnx(struct resp_parse *p, struct resp_memory *memory)
-{
-	struct resp_walk walk = { &p->args, memory->next, memory->next_at };
-
-	if (memory->failed) {
-		resp_refuse(p, memory->refused);
-		resp_went_on(p);
-		return;
-	}
-	if (memory->next == 0)
-		walk = resp_walk_from(&p->args, 1);
-	memory->total = p->args.count - 1;
-	ask_pairs(p, &walk, memory->phase == GUARDS_FIRST ? OP_GUARD : OP_SET, RESP_PART);
-	memory->next = walk.index % p->args.count;
-	memory->next_at = walk.at;
-	p->stop = true;
-	if (memory->next == 0 && memory->phase++ == SETS_THEN)
-		resp_went_on(p);
-}
-
-void
-resp_parse_msetnx(struct resp_parse *p)
-{
-	if (resp_goes_on(p))
-		continue_msetnx(p, p->state->memory);
-	else if (p->args.count % 2 == 0)
-		resp_refuse(p, RESP_REPLY_ARITY);
-	else if (!resp_refuse_bad_key(p))
-		begin_msetnx(p, (p->args.count - 1) / 2);
-}
-
-void
-resp_compose_msetnx(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_memory *memory = c->state->memory;
-	enum resp_reply_code refused = resp_guards_refusal(run, RESP_REPLY_ZERO);
-
-	if (run->part && memory->done <= memory->total / 2) { /* guards */
-		memory->failed = refused != RESP_REPLY_COUNT;
-		memory->refused = (uint16_t)refused;
-	} else if (!resp_any_failed(c, run) && run->last) {
-		resp_integer(&c->out, refused == RESP_REPLY_COUNT);
-	}
+	return offset > STRING_LEN_MAX - (int64_t)value.len ? RESP_REPLY_TOO_LARGE : RESP_REPLY_COMPOSED;
 }

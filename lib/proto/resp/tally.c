@@ -26,22 +26,6 @@ resp_may_write(const struct resp_run *run)
 	return false;
 }
 
-enum resp_reply_code
-resp_guards_refusal(const struct resp_run *run, enum resp_reply_code changed)
-{
-	enum resp_reply_code refused = RESP_REPLY_COUNT;
-
-	for (uint32_t i = 0; i < run->count; i++) {
-		uint8_t status = run->responses[i].status;
-
-		if (status == OP_STATUS_CHANGED)
-			return changed;
-		if (status != OP_STATUS_OK && refused == RESP_REPLY_COUNT)
-			refused = resp_error_of(status);
-	}
-	return refused;
-}
-
 static void
 add_response(struct resp_tally *tally, const struct request *request, const struct response *response)
 {

@@ -6,13 +6,10 @@
 enum {
 	SERVER_TEXT_LEN = 16 << 10, /* the charge for a reply that describes the server */
 	PATTERN_LEN_PER_PASS = 32,  /* this many bytes of a pattern are charged as one more pass over the names */
-	SHORT_HASH_LEN = 8 << 10,   /* a search in a hash of up to this length is charged as a quarter of a pass */
 };
 
-/* How often a composer goes through its bytes. Writing a field to the reply counts as three passes. */
+/* How often a composer goes through its bytes. */
 const uint8_t resp_work_factors[RESP_VERB_COUNT] = {
-	[RESP_HGET] = 1, [RESP_HEXISTS] = 1, [RESP_HSTRLEN] = 1, [RESP_HLEN] = 1,
-	[RESP_HMGET] = 4, [RESP_HGETALL] = 4, [RESP_HKEYS] = 4, [RESP_HVALS] = 4, [RESP_HSCAN] = 4,
 	[RESP_KEYS] = 1, [RESP_SCAN] = 1,
 	[RESP_CONFIG_GET] = 1, [RESP_COMMAND_LIST] = 1, [RESP_COMMAND_INFO] = 1, [RESP_INFO] = 1,
 	[RESP_ACL_LIST] = 1, [RESP_ACL_USERS] = 1, [RESP_ACL_LOG] = 1, [RESP_ACL_CAT] = 4,
@@ -25,7 +22,7 @@ const uint8_t resp_work_factors[RESP_VERB_COUNT] = {
 static bool
 takes_patterns_or_names(enum resp_verb verb)
 {
-	return verb == RESP_HSCAN || verb == RESP_KEYS || verb == RESP_SCAN || verb == RESP_CONFIG_GET ||
+	return verb == RESP_KEYS || verb == RESP_SCAN || verb == RESP_CONFIG_GET ||
 	    verb == RESP_COMMAND_LIST || verb == RESP_COMMAND_INFO || verb == RESP_COMMAND_DOCS;
 }
 
@@ -36,8 +33,7 @@ estimate_run(struct resp_compose *c, const struct resp_run *run)
 	uint64_t len = command->flags & RESP_FLAG_READ ? 0 : SERVER_TEXT_LEN, factor = resp_work_factors[command->verb];
 	struct resp_args args;
 
-	/* The command was refused or queued, or belongs to a transaction that was not executed. */
-	if (run->requests->local != RESP_REPLY_COMPOSED || (c->state->shown & RESP_SHOWN_VOID))
+	if (run->requests->local != RESP_REPLY_COMPOSED) /* the command was refused or queued */
 		return 0;
 	for (uint32_t i = 0; i < run->count; i++)
 		len += run->responses[i].status == OP_STATUS_OK ? run->responses[i].value.len : 0;
@@ -46,8 +42,6 @@ estimate_run(struct resp_compose *c, const struct resp_run *run)
 		factor += args.text.len / PATTERN_LEN_PER_PASS;
 	} else if (len <= WORK_SMALL_LEN) {
 		return 0;
-	} else if (factor == 1 && len <= SHORT_HASH_LEN) {
-		return len / 4;
 	}
 	return len * (factor < UINT8_MAX ? factor : UINT8_MAX);
 }
@@ -64,9 +58,8 @@ resp_work_admits(struct resp_compose *c, const struct resp_run *run)
 	return true;
 }
 
-/* The commands of a transaction are stored in the connection's text. */
 bool
 resp_is_joined(const struct request *request)
 {
-	return (request->text_at & RESP_IN_TEXT) || request->text_at == request[-1].text_at;
+	return request->text_at == request[-1].text_at;
 }

@@ -1,5 +1,7 @@
 #include "proto/resp/access/permit.h"
 
+#include <stdio.h>
+
 #include "base/check.h"
 #include "proto/tracking.h"
 #include "pubsub/pubsub.h"
@@ -50,23 +52,6 @@ resp_permits_head(struct resp_parse *p)
 }
 
 bool
-resp_permits_known_script(struct resp_parse *p)
-{
-	static const uint16_t verbs[] = { RESP_GET, RESP_SET, RESP_DEL, RESP_EXISTS, RESP_INCRBY, RESP_EXPIRE,
-		RESP_PEXPIRE, RESP_PTTL };
-	const struct acl_user *user = stream_user(p->pass->facts);
-
-	for (uint32_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
-		if (!acl_allows_command(user, verbs[i])) {
-			p->command = resp_command(verbs[i]);
-			p->denial = (struct acl_denial){ ACL_COMMAND, view_text(p->command->name) };
-			return false;
-		}
-	}
-	return true;
-}
-
-bool
 resp_permits_plain(const struct stream_pass *pass)
 {
 	const struct acl_user *user = stream_user(pass->facts);
@@ -96,8 +81,7 @@ note_denial(const struct resp_parse *p, struct acl_denial denial, struct view us
 	const struct stream_facts *facts = p->pass->facts;
 	char line[STREAM_LINE_SIZE];
 
-	stream_note_denial(facts, p->pass->now, denial, p->state->mode & RESP_MODE_SCRIPT ? ACL_IN_SCRIPT :
-	    is_queued(p) || p->replayed ? ACL_IN_MULTI : ACL_TOP_LEVEL, user,
+	stream_note_denial(facts, p->pass->now, denial, is_queued(p) || p->replayed ? ACL_IN_MULTI : ACL_TOP_LEVEL, user,
 	    view_of(line, facts->client ? resp_describe(facts, facts->client, p->pass->now, line) : 0));
 }
 
@@ -138,25 +122,30 @@ resp_deny(struct resp_parse *p)
 }
 
 void
+resp_describe_denial(char text[RESP_DENIAL_SIZE], const struct acl_user *user, const struct resp_command *command,
+    enum acl_reason reason)
+{
+	if (!user)
+		snprintf(text, RESP_DENIAL_SIZE, "This user has been removed or switched off");
+	else if (reason == ACL_COMMAND)
+		snprintf(text, RESP_DENIAL_SIZE, "User %.*s has no permissions to run the '%s' command",
+		    (int)user->name.len, (const char *)user->name.data, command->name);
+	else
+		snprintf(text, RESP_DENIAL_SIZE, "No permissions to access %s",
+		    reason == ACL_KEY ? "a key" : reason == ACL_CHANNEL ? "a channel" : "database");
+}
+
+void
 resp_compose_denied(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct acl *acl = c->reply->facts->acl;
 	const uint64_t id = run->requests->handle;
-	const struct acl_user *user = acl && id != 0 ? acl_users_find(acl_users(acl), id) : NULL;
-	const enum acl_reason reason = run->requests->client_flags;
+	char text[RESP_DENIAL_SIZE];
 
-	resp_text(&c->out, c->state->mode & RESP_MODE_SCRIPT ? "-ERR ACL failure in script: " :
-	    run->command->verb == RESP_EXEC ? "-EXECABORT Transaction discarded because of: NOPERM " : "-NOPERM ");
-	if (!user)
-		resp_text(&c->out, c->state->mode & RESP_MODE_SCRIPT ?
-		    "the leader of its keys does not know this user; give all nodes the same users file\r\n" :
-		    "This user has been removed or switched off\r\n");
-	else if (reason == ACL_COMMAND)
-		resp_format(&c->out, "User %.*s has no permissions to run the '%s' command\r\n", (int)user->name.len,
-		    (const char *)user->name.data, run->command->name);
-	else
-		resp_format(&c->out, "No permissions to access %s\r\n",
-		    reason == ACL_KEY ? "a key" : reason == ACL_CHANNEL ? "a channel" : "database");
+	resp_describe_denial(text, acl && id != 0 ? acl_users_find(acl_users(acl), id) : NULL, run->command,
+	    run->requests->client_flags);
+	resp_format(&c->out, "%s %s\r\n",
+	    run->command->verb == RESP_EXEC ? "-EXECABORT Transaction discarded because of: NOPERM" : "-NOPERM", text);
 }
 
 /* --- a new users file ------------------------------------------------------------------------- */

@@ -19,8 +19,6 @@ bool resp_permits(struct resp_parse *p);
 bool resp_permits_head(struct resp_parse *p);
 /* For a key of a command that is taken as it comes (long.c). It notes a denial itself. */
 bool resp_permits_item(struct resp_parse *p, struct view key);
-/* For a known script that runs without Lua, and so has no commands to judge (script.c). */
-bool resp_permits_known_script(struct resp_parse *p);
 /* For the requests of resp_plain_parse(). If they are denied, the general parser finds out why. */
 bool resp_permits_plain(const struct stream_pass *pass);
 /* The command at hand has been queued. */
@@ -29,6 +27,10 @@ void resp_note_queued(struct resp_parse *p);
 /* Notes p->denial, and makes it the command's reply. */
 void resp_deny(struct resp_parse *p);
 void resp_compose_denied(struct resp_compose *c, const struct resp_run *run);
+/* The words of that reply, without its prefix. `user` is NULL if the node has no such user. */
+enum { RESP_DENIAL_SIZE = 512 };
+void resp_describe_denial(char text[RESP_DENIAL_SIZE], const struct acl_user *user, const struct resp_command *command,
+    enum acl_reason reason);
 void resp_note_failed_login(struct resp_parse *p, struct view name);
 
 /* As stream_protocol.survives_reload. */

@@ -8,9 +8,9 @@
 
 /* --- pages -------------------------------------------------------------------------- */
 
-/* What a pattern begins with, whatever matches it. A reserved beginning would name another database. */
-static struct view
-prefix_of(struct view pattern)
+/* A reserved beginning would name another database. */
+struct view
+resp_pattern_prefix(struct view pattern)
 {
 	uint32_t len = 0;
 
@@ -147,7 +147,6 @@ end_gathering(struct resp_compose *c, struct gathering *g)
 		return true;
 	outq_clear(c->reply->blocks, &c->state->memory->gathered);
 	resp_reply(c, g->out.failed ? RESP_REPLY_TOO_MANY_KEYS : RESP_REPLY_PATTERN_TOO_SLOW);
-	c->out.failed |= g->out.failed && (c->state->mode & RESP_MODE_NESTED); /* a limit ends the whole step */
 	c->state->memory->finished = true;
 	return false;
 }
@@ -275,7 +274,7 @@ resp_parse_keys(struct resp_parse *p)
 	if (!resp_goes_on(p))
 		resp_go_on(p);
 	else if (!resp_is_over(p))
-		ask_there(p, 0, UINT32_MAX)->key = prefix_of(p->args.at[1]);
+		ask_there(p, 0, UINT32_MAX)->key = resp_pattern_prefix(p->args.at[1]);
 }
 
 /* KEYS lists each key once, so it starts again if a growing table has moved keys between two pages of a shard. */
@@ -309,10 +308,9 @@ resp_compose_keys(struct resp_compose *c, const struct resp_run *run)
 /* --- SCAN --------------------------------------------------------------------------- */
 
 /*
- * A call looks at so many pages. While it has found nothing it goes on for SCAN_EMPTY_NS, as many clients take an empty
- * page for the end; other connections are served between the pages.
+ * While a call has found nothing it goes on for so long, as many clients take an empty page for the end. Other
+ * connections are served between the pages.
  */
-enum { SCAN_ROUNDS = 16 };
 #define SCAN_EMPTY_NS (100 * NS_PER_MS)
 
 static bool
@@ -386,14 +384,14 @@ resp_parse_scan(struct resp_parse *p)
 	if (!resp_goes_on(p)) {
 		if (!resp_go_on(p))
 			return;
-		p->state->memory->walk = walk_of_cursor(scan.cursor, &p->pass->facts->leading);
+		p->state->memory->walk = walk_of_cursor(scan.cursor);
 		return;
 	}
 	if (memory->sum == 0) /* the first page, or the first one after a restart */
 		memory->sum = p->pass->now->mono_ns;
 	left = (uint64_t)scan.count - (memory->gathered_count < (uint64_t)scan.count ? memory->gathered_count : 0);
 	request = ask_there(p, scan.only, left < UINT32_MAX ? (uint32_t)left : UINT32_MAX);
-	request->key = scan.has_pattern ? prefix_of(scan.pattern) : view_of(NULL, 0);
+	request->key = scan.has_pattern ? resp_pattern_prefix(scan.pattern) : view_of(NULL, 0);
 	request->client_flags = scan.type;
 }
 
@@ -403,9 +401,9 @@ scan_goes_on(const struct resp_compose *c, const struct resp_scan *scan)
 {
 	const struct resp_memory *memory = c->state->memory;
 
-	if (memory->gathered_count == 0 && !(c->state->mode & RESP_MODE_NESTED)) /* a step's time stands still */
+	if (memory->gathered_count == 0)
 		return c->reply->now->mono_ns - memory->sum < SCAN_EMPTY_NS;
-	return memory->gathered_count < (uint64_t)scan->count && memory->next < SCAN_ROUNDS;
+	return memory->gathered_count < (uint64_t)scan->count && memory->next < RESP_SCAN_PAGES;
 }
 
 void
@@ -521,7 +519,7 @@ choose_shard(struct resp_compose *c, const struct response *response)
 		return;
 	count = count_before_changes(c, memory->sum, SLOT_COUNT);
 	memory->phase = ANYWHERE;
-	memory->sum = prng_first(prng_first(c->reply->now->mono_ns) + memory->draws++); /* a step's time stands still */
+	memory->sum = prng_first(prng_first(c->reply->now->mono_ns) + memory->draws++); /* a round has one time */
 	memory->walk = memory->chosen;
 	if (count == 0 && memory->failed) /* nil would say that the absent node has no keys either */
 		search_all_shards(memory);

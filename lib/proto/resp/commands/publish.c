@@ -12,12 +12,11 @@ find_refusal(const struct resp_parse *p)
 {
 	const struct stream_facts *facts = p->pass->facts;
 
-	if (!facts->pubsub || ((p->state->mode & RESP_MODE_NESTED) && !facts->collected))
+	if (!facts->pubsub)
 		return RESP_REPLY_NO_PUBSUB;
 	if (p->args.at[1].len > CHANNEL_LEN_MAX)
 		return RESP_REPLY_CHANNEL_TOO_LONG;
-	if (p->args.at[2].len > VALUE_LEN_MAX &&
-	    (facts->collected ? facts->collected->wish < MESSAGES_QUOTED : !resp_takes_large_messages(facts)))
+	if (p->args.at[2].len > VALUE_LEN_MAX && !resp_takes_large_messages(facts))
 		return RESP_REPLY_MESSAGE_LEVEL;
 	return stream_is_detached(facts->condition, facts->ring) ? resp_condition_error(facts) : RESP_REPLY_COMPOSED;
 }
@@ -79,14 +78,11 @@ publish_own(struct resp_compose *c, const struct resp_run *run, bool can_wait)
 	struct audience audience;
 
 	c->receivers = -1;
-	if (facts->collected || trailer) {
+	if (trailer) {
 		const struct channel_name name = pubsub_name_of(facts->pubsub, &message);
 
 		audience = broker_audience(facts->pubsub->broker, &name);
-		if (trailer)
-			trailer_add(trailer, &message);
-		else
-			c->out.failed |= !collected_add(facts->collected, &message);
+		trailer_add(trailer, &message);
 	} else if (!resp_publish_message(facts, &message, text_of(c->state, message.payload), can_wait, &audience)) {
 		return false;
 	}
@@ -218,9 +214,7 @@ resp_publish(struct resp_compose *c, const struct resp_run *run)
 
 	if (op_is_delegated(run->requests->op))
 		return publish_returned(reply, run->requests, run->responses, can_wait);
-	/* The command was refused or queued, or belongs to a transaction that was not executed. */
-	if (run->requests->local != RESP_REPLY_COMPOSED ||
-	    ((c->state->shown & RESP_SHOWN_VOID) && (run->requests->text_at & RESP_IN_TEXT)))
+	if (run->requests->local != RESP_REPLY_COMPOSED) /* the command was refused or queued */
 		return true;
 	if (can_wait && reply->work > reply->work_max)
 		return false;

@@ -1,9 +1,7 @@
 /*
  * rename.c - RENAME, by which Spring gives a session a new id when its user logs in.
  *
- * Within the node's scope it is delegated (delegate/delegate.h), and what follows happens at the owner.
- * Where one worker has both keys, the source is read, and then stored and deleted in one step behind a guard.
- * Otherwise each step is a pass of its own:
+ * Within the scope (delegate/delegate.h) its handler runs it. Otherwise each of these steps is a pass of its own:
  *   1. Read both keys.
  *   2. Claim the source item. If another RENAME has claimed it, wait until the item is gone or has changed.
  *   3. Store the value at the destination, if that is still as it was read.
@@ -17,20 +15,16 @@
  * releases take it for a plain guard.
  * Rejected: deleting first. The value would be lost if the node ended between the two steps. A loser would also be
  * answered before the destination is stored, and its next write to that key would be overwritten.
- * A large collection keeps its pages within a slot. Into another slot it travels as a flat value (proto/flat.h). One
- * that is too large for that keeps them where one writer has both slots, and otherwise travels as a payload of DUMP,
- * between steps 2 and 3 (rename_large.h).
+ * A large collection travels as a flat value (proto/flat.h). One that is too large for that travels as a payload of
+ * DUMP, between steps 2 and 3 (rename_large.h).
  * A read is not replicated. So if it finds no item, a guard confirms the miss, which removes the key on replicas too.
  */
 #include "proto/flat.h"
-#include "proto/resp/atomic.h"
 #include "proto/resp/delegate/single.h"
-#include "proto/resp/length.h"
 #include "proto/resp/commands/rename_large.h"
-#include "ring/slot.h"
 
 enum { READING, CLAIMING, FETCHING, STORING, DELETING, CONFIRMING_MISS, UNDOING };
-enum { TRIES_MAX = 8, GUARDED_REQUESTS = 3 };
+enum { TRIES_MAX = 8 };
 /* A destination that keeps changing is overwritten unconditionally after this many tries. */
 enum { CONDITIONAL_TRIES_MAX = 4 };
 /* A waiter asks for the claim again in each pass, until one of these limits is reached. */
@@ -50,18 +44,6 @@ static const struct found *
 found_in(const struct resp_piece *piece)
 {
 	return (const void *)piece->bytes;
-}
-
-static enum resp_span
-span_of(const struct resp_parse *p)
-{
-	return resp_span_of_keys(p, 1, 1, 2);
-}
-
-static bool
-is_one_step(const struct resp_parse *p)
-{
-	return resp_has_one_owner(span_of(p)) && !p->state->memory->rename.takes_passes;
 }
 
 static void
@@ -95,15 +77,14 @@ ask_item(struct resp_parse *p, struct view key)
 	struct request *request = resp_key_request(p, OP_GET, key);
 
 	request->flags = REQUEST_NO_BUMP;
-	if (slot_of_key(p->args.at[1]) != slot_of_key(p->args.at[2]))
-		request_want_flat(request, FLAT_OR_HEAD);
+	request_want_flat(request, FLAT_OR_HEAD);
 }
 
 static void
 ask_read(struct resp_parse *p, const struct resp_memory *memory)
 {
 	ask_item(p, p->args.at[1]);
-	if (memory->rename.stored_version == 0 && !is_one_step(p))
+	if (memory->rename.stored_version == 0)
 		ask_item(p, p->args.at[2]);
 }
 
@@ -139,18 +120,6 @@ ask_store(struct resp_parse *p, const struct resp_memory *memory)
 }
 
 static void
-ask_guarded_move(struct resp_parse *p, const struct resp_piece *made)
-{
-	struct request *guard = resp_key_request(p, OP_GUARD, p->args.at[1]);
-
-	guard->version = found_in(made)->version;
-	guard->length = GUARDED_REQUESTS - 1;
-	ask_set(p, made);
-	ask_delete(p, p->args.at[1], guard->version);
-	resp_join(p, p->pass->count - GUARDED_REQUESTS);
-}
-
-static void
 ask_undo(struct resp_parse *p, const struct resp_memory *memory)
 {
 	if (found_in(&memory->replaced)->version == 0)
@@ -159,15 +128,26 @@ ask_undo(struct resp_parse *p, const struct resp_memory *memory)
 		require_version(ask_set(p, &memory->replaced), memory->rename.stored_version);
 }
 
+static void
+begin_rename(struct resp_parse *p)
+{
+	if (resp_refuse_bad_key(p))
+		return;
+	if (resp_is_in_scope(p))
+		resp_delegate_handled(p);
+	else if (p->pass->facts->non_atomic == NON_ATOMIC_NONE)
+		resp_refuse(p, RESP_REPLY_CROSS_SLOT);
+	else if (resp_go_on(p))
+		p->state->memory->rename = (struct resp_rename){ 0 };
+}
+
 void
 resp_parse_rename(struct resp_parse *p)
 {
 	const struct resp_memory *memory = p->state->memory;
 
 	if (!resp_goes_on(p)) {
-		if (!resp_refuse_bad_key(p) && !resp_delegate_command(p) &&
-		    !resp_refuse_span(p, span_of(p), KIND_PLAIN) && resp_go_on(p))
-			p->state->memory->rename = (struct resp_rename){ 0 };
+		begin_rename(p);
 		return;
 	}
 	if (resp_is_over(p))
@@ -181,8 +161,6 @@ resp_parse_rename(struct resp_parse *p)
 		ask_claim(p, &memory->made);
 	else if (memory->phase == FETCHING)
 		rename_ask_payload(p);
-	else if (memory->phase == STORING && is_one_step(p))
-		ask_guarded_move(p, &memory->made);
 	else if (memory->phase == STORING)
 		ask_store(p, memory);
 	else if (memory->phase == DELETING)
@@ -282,23 +260,16 @@ on_read(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
 	struct resp_rename *rename = &memory->rename;
-	struct resp_args args;
 
-	resp_args_of(c, run, &args);
-	rename->is_large =
-	    has_head(run->responses) && (run->requests->flags & REQUEST_FLAT) && !c->reply->facts->one_writer;
+	rename->is_large = has_head(run->responses);
 	rename->head_len = rename->is_large ? run->responses->value.len : 0;
 	rename->command_at = rename->parts_left = 0;
 	if (run->responses->status != OP_STATUS_OK)
 		memory->phase = CONFIRMING_MISS;
-	else if (view_equal(args.at[1], args.at[2]))
-		end_with_reply(c, RESP_REPLY_OK);
 	else if (!keep_item(c, &memory->made, run->responses, rename->is_large ? RENAME_ASKING_LEN : 0))
 		fail_rename(c, RESP_REPLY_NO_BLOCK);
 	else if (run->count > 1)
 		on_destination_read(c, &run->responses[1]);
-	else if (rename->is_large && rename->stored_version == 0)
-		rename->takes_passes = true; /* one worker has both keys, but cannot move this value in one step */
 	else
 		memory->phase = rename->is_large ? FETCHING : STORING;
 }
@@ -374,17 +345,6 @@ on_restored(struct resp_compose *c, const struct resp_run *run)
 	}
 }
 
-static void
-on_guarded(struct resp_compose *c, const struct resp_run *run)
-{
-	if (run->responses->status == OP_STATUS_CHANGED)
-		read_again(c);
-	else if (resp_any_failed(c, run))
-		end_rename(c);
-	else
-		end_with_reply(c, RESP_REPLY_OK);
-}
-
 void
 resp_compose_rename(struct resp_compose *c, const struct resp_run *run)
 {
@@ -394,9 +354,7 @@ resp_compose_rename(struct resp_compose *c, const struct resp_run *run)
 	enum resp_reply_code error =
 	    is_step && status == OP_STATUS_OVER_LIMIT ? resp_describe_limit(run) : resp_error_of(status);
 
-	if (run->count == GUARDED_REQUESTS)
-		on_guarded(c, run);
-	else if (memory->phase == UNDOING && status == OP_STATUS_OK)
+	if (memory->phase == UNDOING && status == OP_STATUS_OK)
 		end_with_reply(c, memory->refused);
 	else if (memory->phase == UNDOING)
 		end_partly(c, memory->refused, 0);

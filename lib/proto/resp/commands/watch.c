@@ -83,10 +83,7 @@ resp_parse_watch(struct resp_parse *p)
 	}
 }
 
-/*
- * A key that is kept twice does no harm. So this searches only as many keys as one pass can guard, which is where their
- * number matters.
- */
+/* A key that is kept twice does no harm, so the search is short. */
 static bool
 is_watched(const struct resp_memory *memory, struct view key)
 {

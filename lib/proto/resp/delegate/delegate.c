@@ -1,14 +1,9 @@
 #include "proto/resp/delegate/delegate.h"
 
 #include "base/check.h"
-#include "proto/peer/feature.h"
-#include "proto/resp/database.h"
-#include "proto/resp/delegate/eval.h"
 #include "proto/resp/delegate/serve_first.h"
-#include "proto/resp/delegate/splice.h"
 #include "proto/resp/delegate/step_text.h"
 #include "proto/resp/keys.h"
-#include "proto/resp/length.h"
 #include "proto/resp/commands/pubsub.h"
 #include "proto/rights.h"
 #include "ring/slot.h"
@@ -51,6 +46,7 @@ survey_keys(struct resp_survey *survey, const struct resp_parse *p)
 void
 resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 {
+	survey->commands++;
 	survey->has_scripts |= (p->command->flags & RESP_FLAG_SCRIPT) != 0;
 	survey->writes |= resp_command_writes(p->command);
 	survey->selects |= p->command->verb == RESP_SELECT;
@@ -61,12 +57,13 @@ resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 }
 
 bool
-resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, uint32_t len)
+resp_is_in_scope(const struct resp_parse *p)
 {
-	/* A node that has no table yet delegates too, so that it refuses the transaction as a whole. */
-	if (survey->has_scripts ? p->pass->facts->scripts_off : survey->keys == 0 && !survey->lists && !survey->flushes)
-		return false;
-	return !survey->crosses_slots && !survey->must_stay && len <= LONG_TEXT_MAX;
+	struct resp_survey survey = { 0 };
+
+	if (!p->pass->facts->one_writer)
+		survey_keys(&survey, p);
+	return !survey.crosses_slots;
 }
 
 bool
@@ -122,6 +119,7 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	request->local = RESP_REPLY_DELEGATED;
 	request->key = survey->keys > 0 ? key_name(key) : make_up_key(p->pass->facts);
 	delegation.key_count = survey->keys;
+	delegation.command_count = p->command->verb == RESP_EXEC ? survey->commands : 0;
 	delegation.rules = p->pass->facts->databases;
 	delegation.resp3 = p->state->shown & RESP_SHOWN_3;
 	delegation.messages = wish_for_messages(p->pass->facts, survey, &delegation);
@@ -162,68 +160,18 @@ resp_delegate_command(struct resp_parse *p)
 {
 	struct resp_survey survey = { 0 };
 
-	if (p->replayed) /* it has fallen back, or is part of a transaction */
+	if (p->replayed) /* it has fallen back, or is part of a transaction that is no step */
 		return false;
 	resp_survey_command(&survey, p);
-	if (!resp_can_delegate(p, &survey, p->args.text.len))
+	if (survey.crosses_slots || p->args.text.len > LONG_TEXT_MAX)
 		return false;
 	if (resp_delegation_has_room(p) && resp_move_to_text(p))
 		resp_delegate_text(p, &survey, view_of(NULL, 0));
 	return true;
 }
 
-static bool
-is_killed(const struct response *response)
-{
-	return response->status == OP_STATUS_OVER_LIMIT && response->number == STEP_LIMIT_KILLED;
-}
-
-/* BAD_REQUEST comes from a node of an earlier release that has just joined. */
 bool
-resp_falls_back(struct resp_memory *memory, const struct resp_run *run)
+resp_falls_back(const struct resp_run *run)
 {
-	const struct response *response = run->responses;
-
-	if (is_killed(response))
-		return false;
-	if (response->status == OP_STATUS_OVER_LIMIT && run->requests->op == OP_COMMAND)
-		memory->text_limit = (uint8_t)response->number;
-	return response->status == OP_STATUS_OVER_LIMIT || response->status == OP_STATUS_BAD_REQUEST;
-}
-
-static void
-compose_transaction(struct resp_compose *c, const struct resp_run *run)
-{
-	const struct resp_memory *memory = c->state->memory;
-
-	resp_array(&c->out, memory->text_count);
-	if (memory->survey.splices) {
-		resp_splice_begin(c, run, resp_take_delegated(c, run->responses));
-		return;
-	}
-	if (memory->survey.selects) { /* the owner has run the SELECTs on a connection of its own */
-		const struct delegation sent = delegation_of(run->requests);
-
-		c->state->database = resp_database_after(&sent.rules, sent.commands, c->state->database);
-	}
-	resp_put_delegated(c, run->responses);
-}
-
-void
-resp_compose_delegated(struct resp_compose *c, const struct resp_run *run)
-{
-	const struct response *response = run->responses;
-	struct resp_memory *memory = c->state->memory;
-
-	memory->text_at = memory->text.len;
-	if (response->status == OP_STATUS_CHANGED) {
-		resp_null_array(c);
-	} else if (is_killed(response)) {
-		resp_reply(c, RESP_REPLY_EXEC_KILLED);
-	} else if (!resp_failed(c, response)) {
-		if (run->command->verb == RESP_EXEC)
-			compose_transaction(c, run);
-		else
-			resp_put_delegated(c, response);
-	}
+	return run->command->verb != RESP_EXEC && run->responses->status == OP_STATUS_OVER_LIMIT;
 }

@@ -2,13 +2,12 @@
  * delegate.h - hands a transaction, or a command of several passes, to the owner of its keys.
  *
  * Purpose: the owner runs the commands as one step (serve/redis/run/command.h), and the connection copies its reply.
+ * Scope: the keys that one step may use. That is all keys where one worker writes them, and otherwise one slot.
  * Request: OP_COMMAND or OP_QUERY, as in delegation.h. Scripts without keys get a made-up key.
  * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
  *   an enum step_limit as its number, or an error of the whole.
- * Falling back: the commands stay in the connection's text until the response is there. After OVER_LIMIT they are
- *   parsed from there as if they could not be delegated, so resp.non_atomic decides (atomic.h). But a transaction that
- *   writes fails whole after STEP_LIMIT_DATA or STEP_LIMIT_COMMAND, unless the setting is `all`: it may be about to
- *   delete what it could not read.
+ * Falling back: a transaction fails whole at a limit. But MGET, DEL and their like (proto/resp/each.c) have no limits.
+ *   They stay in the connection's text until the response is there, and after OVER_LIMIT they run key by key.
  * Threads: the connection's worker. Memory: the connection's text.
  * Invariants: 1. The pass executes no other request, unless this is one of single.h.
  *   2. Nothing falls back after an attempt in doubt (ask_doubt).
@@ -29,10 +28,10 @@ enum step_limit {
 	STEP_LIMIT_MEMORY = 3,
 	STEP_LIMIT_DEPTH = 4,   /* of a script */
 	STEP_LIMIT_REPLY = 5,
-	STEP_LIMIT_DATA = 6,    /* of several commands: stored data has taken them over the work, writes or reply */
+	STEP_LIMIT_DATA = 6,    /* of several commands that write: the work, writes or reply (run/limits.h) */
 	STEP_LIMIT_COMMAND = 7, /* one of several commands, or of a script's, would fail at a size limit of its own */
 	STEP_LIMIT_KILLED = 8,  /* by SCRIPT KILL */
-	/* The bounds of large writes (store/write_set.h). Of several commands, they imply STEP_LIMIT_DATA. */
+	/* The bounds of large writes (store/write_set.h). */
 	STEP_LIMIT_KEYS = 9,
 	STEP_LIMIT_BYTES = 10,
 	STEP_LIMIT_SHARE = 11,  /* of the worker's memory */
@@ -60,8 +59,8 @@ bool resp_may_delegate(const struct resp_command *command);
 void resp_survey_key(struct resp_survey *survey, const struct stream_facts *facts, struct view key);
 void resp_survey_command(struct resp_survey *survey, const struct resp_parse *p);
 
-/* Whether the surveyed commands and watched keys, of `len` bytes together, can be delegated. */
-bool resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, uint32_t len);
+/* Whether one step may use all keys of the command at hand. */
+bool resp_is_in_scope(const struct resp_parse *p);
 /* Whether the pass may get a delegated request. If not, the command at hand is left to the next pass. */
 bool resp_delegation_has_room(struct resp_parse *p);
 /* Makes the request. `key` is one of the commands' keys, if they have any. Adds what the connection knows. */
@@ -72,9 +71,10 @@ void resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, 
 /* Delegates the command at hand, now or in the next pass. Returns false if that is not possible. */
 bool resp_delegate_command(struct resp_parse *p);
 
-/* Whether a delegated run gets no reply yet, because its commands fall back. Notes the reason. */
-bool resp_falls_back(struct resp_memory *memory, const struct resp_run *run);
-void resp_compose_delegated(struct resp_compose *c, const struct resp_run *run);
+/* Whether a delegated run gets no reply yet, because its command falls back. */
+bool resp_falls_back(const struct resp_run *run);
+/* The reply of a transaction that was delegated. */
+void resp_compose_step(struct resp_compose *c, const struct resp_run *run);
 
 /* Reads a watched key. Returns false at the end, or if the bytes are malformed (in->failed). */
 bool resp_watched_next(struct reader *in, struct view *key, uint64_t *version);

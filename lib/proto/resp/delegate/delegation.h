@@ -10,6 +10,7 @@
  *   handle        rules.alias in 16 bits, 8 bits of enum delegation_bit, and the author
  *   version       try
  *   initial       user
+ *   expiry_ms     command_count
  * Threads: any. Memory: borrowed.
  */
 #ifndef PROTO_RESP_DELEGATE_DELEGATION_H
@@ -28,6 +29,7 @@ struct delegation {
 	/* Directly behind the commands. For each, little-endian: u64 version (0: missing), u32 length, stored key. */
 	struct view watched;
 	uint32_t key_count;          /* that the commands name */
+	uint32_t command_count;      /* of a transaction; only for the sender */
 	struct database_rules rules; /* of the sender */
 	uint64_t author;             /* with takes_accesses: stream_client_token() of the connection; else 0 */
 	uint64_t user;               /* the id of a restricted user whose commands have scripts or listings; else 0 */
@@ -69,7 +71,7 @@ delegation_of(const struct request *request)
 		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1, .feeds_waiters = bits >> DELEGATION_FEEDS & 1,
 		.takes_accesses = bits >> DELEGATION_ACCESSES & 1, .author = bits >> DELEGATION_AUTHOR,
 		.takes_version = bits >> DELEGATION_VERSION & 1, .takes_calls = bits >> DELEGATION_CALLS & 1,
-		.user = request->initial };
+		.user = request->initial, .command_count = (uint32_t)request->expiry_ms };
 }
 
 static inline uint32_t
@@ -99,6 +101,7 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	    delegation_flag(delegation->takes_accesses, DELEGATION_ACCESSES);
 	request->version = delegation->try;
 	request->initial = delegation->user;
+	request->expiry_ms = delegation->command_count;
 }
 
 #endif

@@ -2,13 +2,13 @@
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
-#include "proto/resp/access/permit.h"
 #include "proto/resp/delegate/shebang.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
 #include "proto/resp/commands/pubsub.h"
 #include "proto/resp/script_cache.h"
+#include "proto/resp/script_text.h"
 #include "proto/resp/commands/share.h"
 #include "proto/resp/writing.h"
 
@@ -56,7 +56,7 @@ describe_text(const struct stream_facts *facts, struct view text, struct source 
 	source->text = text.data;
 	seal_sha1(text, source->script.sha1);
 	if (!script_cache_find(facts->scripts, &source->script))
-		source->script.known = text.len <= RESP_SCRIPT_LEN_MAX ? resp_script_of(text) : 0;
+		source->script.is_known = facts->scripts_off && script_own_text(text, (char[SCRIPT_OWN_SIZE]){ 0 }) > 0;
 	source->script.len = text.len;
 }
 
@@ -82,10 +82,16 @@ find_source(const struct stream_facts *facts, const struct resp_command *command
 	return true;
 }
 
+static bool
+may_run(const struct stream_facts *facts, const struct source *source)
+{
+	return !facts->scripts_off || source->script.is_known;
+}
+
 static void
 remember(const struct stream_facts *facts, const struct source *source)
 {
-	if (source->text && source->script.len <= VALUE_LEN_MAX)
+	if (source->text && source->script.len <= VALUE_LEN_MAX && may_run(facts, source))
 		script_cache_put(facts->scripts, &source->script, source->text);
 }
 
@@ -148,7 +154,9 @@ expand(struct resp_piece *piece, const struct stream_facts *facts, const struct 
 	for (uint32_t i = 0; i < script_argument(command) && resp_walk_next(&walk, &argument); i++)
 		resp_write_bulk(&out, argument);
 	resp_walk_next(&walk, &argument);
-	if (!source || !put_source(&out, facts, source))
+	if (source && !may_run(facts, source))
+		resp_write_bulk(&out, view_text("!"));
+	else if (!source || !put_source(&out, facts, source))
 		resp_write_bulk(&out, view_text(argument.len == RESP_DIGEST_LEN ? "?" : ""));
 	if (!args->is_inline)
 		writer_bytes(&out, args->text.data + walk.at, args->text.len - walk.at);
@@ -159,13 +167,6 @@ expand(struct resp_piece *piece, const struct stream_facts *facts, const struct 
 }
 
 /* --- in a transaction ------------------------------------------------------------------------- */
-
-static bool
-is_valid_flush(const struct resp_args *args)
-{
-	return args->count == 2 ||
-	    (args->count == 3 && (resp_is(args->at[2], "sync") || resp_is(args->at[2], "async")));
-}
 
 /* Further scripts enter the cache now, although the transaction may not run. */
 static void
@@ -189,7 +190,7 @@ resp_anticipate_scripts(const struct stream_facts *facts, struct resp_queued_scr
 {
 	if (command->verb == RESP_SCRIPT_LOAD && args->at[2].len <= VALUE_LEN_MAX)
 		note_loaded(facts, scripts, args->at[2]);
-	else if (command->verb == RESP_SCRIPT_FLUSH && is_valid_flush(args))
+	else if (command->verb == RESP_SCRIPT_FLUSH && resp_has_flush_options(args, 2))
 		*scripts = (struct resp_queued_scripts){ .is_flushed = true };
 }
 
@@ -232,11 +233,11 @@ resp_expand_queued(struct resp_parse *p, struct resp_queued_scripts *scripts, co
 
 /* --- delegating ------------------------------------------------------------------------------- */
 
-/* Why Lua cannot run the command at hand, or COMPOSED. */
+/* Why the command at hand cannot run, or COMPOSED. */
 static enum resp_reply_code
 find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, const struct source *source)
 {
-	if (p->pass->facts->scripts_off)
+	if (!may_run(p->pass->facts, source))
 		return RESP_REPLY_SCRIPTS_OFF;
 	if (survey->crosses_slots)
 		return RESP_REPLY_SCRIPT_CROSS_SLOT;
@@ -278,36 +279,49 @@ delegate_script(struct resp_parse *p, const struct resp_survey *survey, const st
 	p->stop |= p->command->verb == RESP_SCRIPT_LOAD || (p->state->mode & RESP_MODE_SUBSCRIBED);
 }
 
-/* --- at the owner ----------------------------------------------------------------------------- */
-
-static void
-parse_nested(struct resp_parse *p)
+/* `digest_len` is what the expansion has put in front of the script. */
+static enum resp_reply_code
+check_arguments(const struct resp_command *command, const struct resp_args *args, uint32_t digest_len, int64_t *keys)
 {
-	if (p->pass->facts->scripts_off)
-		resp_refuse(p, RESP_REPLY_SCRIPTS_OFF);
-	else if (p->args.at[script_argument(p->command)].len < RESP_DIGEST_LEN)
-		resp_refuse(p, RESP_REPLY_NO_SCRIPT);
-	else
-		resp_parse_nested_single(p);
+	const uint32_t len = args->at[1].len;
+
+	if (is_by_digest(command) && (digest_len > 0 ? len == 0 : len != RESP_DIGEST_LEN))
+		return RESP_REPLY_NO_SCRIPT;
+	if (len > VALUE_LEN_MAX + digest_len)
+		return RESP_REPLY_SCRIPT_TOO_LONG;
+	if (!resp_number(args->at[KEYS_ARG - 1], keys))
+		return RESP_REPLY_NOT_INTEGER;
+	if (*keys > (int64_t)args->count - KEYS_ARG)
+		return RESP_REPLY_BAD_NUMKEYS;
+	return *keys < 0 ? RESP_REPLY_NEGATIVE_NUMKEYS : RESP_REPLY_COMPOSED;
 }
 
-void
+/* --- at the owner ----------------------------------------------------------------------------- */
+
+enum resp_reply_code
 resp_eval_read(const struct stream_facts *facts, const struct resp_command *command, const struct resp_args *args,
     struct resp_eval *eval)
 {
 	const struct view script = args->at[script_argument(command)];
-	int64_t keys;
+	const bool only_compiles = command->verb == RESP_SCRIPT_LOAD;
+	int64_t keys = 0;
+	const enum resp_reply_code refusal =
+	    only_compiles ? RESP_REPLY_COMPOSED : check_arguments(command, args, RESP_DIGEST_LEN, &keys);
 
+	if (refusal != RESP_REPLY_COMPOSED)
+		return refusal;
+	if (script.len < RESP_DIGEST_LEN)
+		return resp_is(script, "!") ? RESP_REPLY_SCRIPTS_OFF : RESP_REPLY_NO_SCRIPT;
 	*eval = (struct resp_eval){ .digest = view_of(script.data, RESP_DIGEST_LEN),
-		.text = view_of(script.data + RESP_DIGEST_LEN, script.len - RESP_DIGEST_LEN),
+		.text = view_after(script, RESP_DIGEST_LEN),
 		.lacks_text = script.len == RESP_DIGEST_LEN && is_by_digest(command) && !facts->clustered,
-		.read_only = resp_is_read_only_script(command), .only_compiles = command->verb == RESP_SCRIPT_LOAD };
-	if (eval->only_compiles)
-		return;
-	CHECK(resp_number(args->at[KEYS_ARG - 1], &keys));
-	eval->arguments = resp_walk_from(args, KEYS_ARG);
-	eval->key_count = (uint32_t)keys;
-	eval->value_count = args->count - KEYS_ARG - eval->key_count;
+		.read_only = resp_is_read_only_script(command), .only_compiles = only_compiles };
+	if (!only_compiles) {
+		eval->arguments = resp_walk_from(args, KEYS_ARG);
+		eval->key_count = (uint32_t)keys;
+		eval->value_count = args->count - KEYS_ARG - eval->key_count;
+	}
+	return RESP_REPLY_COMPOSED;
 }
 
 struct view
@@ -322,63 +336,26 @@ resp_script_text(const struct stream_facts *facts, struct view digest, uint8_t *
 
 /* --- EVAL ------------------------------------------------------------------------------------- */
 
-static enum resp_reply_code
-check_arguments(const struct resp_parse *p, int64_t *keys)
-{
-	uint32_t len = p->args.at[1].len;
-
-	if (is_by_digest(p->command) && (p->state->mode & RESP_MODE_NESTED ? len == 0 : len != RESP_DIGEST_LEN))
-		return RESP_REPLY_NO_SCRIPT;
-	if (len > VALUE_LEN_MAX + (p->state->mode & RESP_MODE_NESTED ? RESP_DIGEST_LEN : 0))
-		return RESP_REPLY_SCRIPT_TOO_LONG;
-	if (!resp_number(p->args.at[KEYS_ARG - 1], keys))
-		return RESP_REPLY_NOT_INTEGER;
-	if (*keys > (int64_t)p->args.count - KEYS_ARG)
-		return RESP_REPLY_BAD_NUMKEYS;
-	return *keys < 0 ? RESP_REPLY_NEGATIVE_NUMKEYS : RESP_REPLY_COMPOSED;
-}
-
-static void
-send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
-{
-	struct resp_survey survey = { 0 };
-	enum resp_reply_code obstacle;
-
-	resp_survey_command(&survey, p);
-	obstacle = find_obstacle(p, &survey, source);
-	/* A transaction with a flush before its last key is one step only if no script ends its pass. */
-	if (source->script.known != 0 && !resp_is_long(&p->args) && resp_may_be_joined(p) &&
-	    p->state->memory->survey.must_stay)
-		obstacle = RESP_REPLY_NOT_ATOMIC;
-	if (obstacle == RESP_REPLY_COMPOSED || source->script.known != 0)
-		remember(p->pass->facts, source);
-	if (obstacle == RESP_REPLY_COMPOSED)
-		delegate_script(p, &survey, source);
-	else if (source->script.known == 0 || resp_is_long(&p->args))
-		resp_refuse(p, obstacle);
-	else if (!resp_permits_known_script(p))
-		resp_deny(p);
-	else
-		resp_run_known_script(p, source->script.known, keys);
-}
-
 void
 resp_parse_eval(struct resp_parse *p)
 {
-	int64_t keys = 0;
-	enum resp_reply_code refusal = check_arguments(p, &keys);
+	int64_t keys;
+	enum resp_reply_code refusal = check_arguments(p->command, &p->args, 0, &keys);
+	struct resp_survey survey = { 0 };
 	struct source source;
 
-	if (refusal != RESP_REPLY_COMPOSED)
+	if (refusal == RESP_REPLY_COMPOSED && !find_source(p->pass->facts, p->command, &p->args, &source))
+		refusal = RESP_REPLY_NO_SCRIPT;
+	if (refusal == RESP_REPLY_COMPOSED) {
+		resp_survey_command(&survey, p);
+		refusal = find_obstacle(p, &survey, &source);
+	}
+	if (refusal != RESP_REPLY_COMPOSED) {
 		resp_refuse(p, refusal);
-	else if (p->state->mode & RESP_MODE_NESTED)
-		parse_nested(p);
-	else if (resp_goes_on(p)) /* the cache may have lost it meanwhile */
-		resp_run_known_script(p, p->state->memory->script, (uint32_t)keys);
-	else if (find_source(p->pass->facts, p->command, &p->args, &source))
-		send_script(p, &source, (uint32_t)keys);
-	else
-		resp_refuse(p, RESP_REPLY_NO_SCRIPT);
+		return;
+	}
+	remember(p->pass->facts, &source);
+	delegate_script(p, &survey, &source);
 }
 
 static enum resp_reply_code
@@ -420,9 +397,7 @@ compile(struct resp_parse *p)
 
 	describe_text(p->pass->facts, p->args.at[2], &source);
 	obstacle = find_obstacle(p, &survey, &source);
-	if (source.script.known != 0 && obstacle != RESP_REPLY_COMPOSED)
-		resp_parse_alone(p);
-	else if (obstacle != RESP_REPLY_COMPOSED)
+	if (obstacle != RESP_REPLY_COMPOSED)
 		resp_refuse(p, obstacle);
 	else
 		delegate_script(p, &survey, &source);
@@ -436,9 +411,7 @@ compile(struct resp_parse *p)
 void
 resp_parse_script_load(struct resp_parse *p)
 {
-	if (p->state->mode & RESP_MODE_NESTED)
-		parse_nested(p);
-	else if (!resp_goes_on(p) && p->pass->facts->ring)
+	if (!resp_goes_on(p) && p->pass->facts->ring)
 		resp_go_on(p);
 	else if (resp_goes_on(p) && p->state->memory->phase == LOAD_SHARES)
 		resp_share(p, SHARED_SCRIPT, p->args.at[2], 0);
@@ -519,7 +492,7 @@ resp_compose_script_exists(struct resp_compose *c, const struct resp_run *run)
 void
 resp_parse_script_flush(struct resp_parse *p)
 {
-	const bool good = is_valid_flush(&p->args);
+	const bool good = resp_has_flush_options(&p->args, 2);
 
 	if (resp_goes_on(p)) {
 		resp_share(p, SHARED_SCRIPT_FLUSH, view_of(NULL, 0), 0);

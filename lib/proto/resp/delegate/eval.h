@@ -3,11 +3,9 @@
  *
  * How: a script is a delegated command (single.h), and so is SCRIPT LOAD, which only compiles. The owner may not have
  *   the script, so the argument that names it is *expanded* to its digest followed by its text. That of an unknown
- *   script becomes "?", or empty if it is no digest.
+ *   script becomes "?", or empty if it is no digest. That of a script that resp.scripts forbids becomes "!".
  *   SCRIPT LOAD and FLUSH then tell all other nodes (proto/resp/commands/share.h).
  *   Outside a cluster, an EVALSHA mostly stays as it is, because all workers share one cache of scripts.
- *   Where Lua cannot run a script, script.c may still recognize it: with
- *   resp.scripts off, for keys beyond the scope, for arguments that are too long, and in a transaction that must stay.
  * Threads: the connection's worker; resp_eval_read() at the owner.
  * Memory: the connection's piece `expanded`, until the pass is answered.
  * Bounds: a script has at most VALUE_LEN_MAX bytes, and an expanded command LONG_TEXT_MAX.
@@ -52,9 +50,9 @@ bool resp_declares_no_writes(const struct stream_pass *pass, const struct resp_c
 void resp_remember_script(const struct stream_facts *facts, struct view text);
 void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
 
-/* Describes a script that a nested connection has parsed. *eval refers to *args. */
-void resp_eval_read(const struct stream_facts *facts, const struct resp_command *command, const struct resp_args *args,
-    struct resp_eval *eval);
+/* Describes an expanded command, or returns its error. *eval refers to *args. */
+enum resp_reply_code resp_eval_read(const struct stream_facts *facts, const struct resp_command *command,
+    const struct resp_args *args, struct resp_eval *eval);
 /* Copies a cached script into VALUE_LEN_MAX bytes of room. `data` is NULL if the cache has lost it. */
 struct view resp_script_text(const struct stream_facts *facts, struct view digest, uint8_t *room);
 

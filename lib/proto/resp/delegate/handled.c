@@ -1,10 +1,9 @@
-/* handled.c - the parser and composer of all commands that have a handler at the owner of their keys (single.h). */
+/* handled.c - the parser and composer of all commands that only their handlers can run (single.h). */
 #include "proto/resp/delegate/single.h"
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/delegate/blocking.h"
-#include "proto/resp/commands/hash_operation.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
 #include "proto/resp/refusal.h"
@@ -51,11 +50,7 @@ resp_delegate_handled(struct resp_parse *p)
 void
 resp_parse_handled(struct resp_parse *p)
 {
-	if (p->state->mode & RESP_MODE_NESTED)
-		resp_parse_nested_single(p);
-	else if (resp_needs_hash_operation(p))
-		resp_parse_hash_operation(p);
-	else if ((p->command->flags & RESP_FLAG_BLOCKING) && p->pass->facts->waiters &&
+	if ((p->command->flags & RESP_FLAG_BLOCKING) && p->pass->facts->waiters &&
 	    (!p->replayed || resp_goes_on(p)) && resp_may_wait(p))
 		resp_parse_blocking(p);
 	else
@@ -95,9 +90,7 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 	    (run->requests->local == RESP_REPLY_COMPOSED || delegation_of(run->requests).try != TRY_NONE) &&
 	    resp_goes_on_blocking(c, run))
 		return;
-	if (run->requests->local != RESP_REPLY_SINGLE)
-		resp_compose_hash_operation(c, run);
-	else if (response->status == OP_STATUS_OVER_LIMIT)
+	if (response->status == OP_STATUS_OVER_LIMIT)
 		resp_reply(c, resp_describe_limit(run));
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
 		resp_reply(c, RESP_REPLY_NEEDS_UPGRADE);

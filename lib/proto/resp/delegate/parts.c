@@ -1,9 +1,8 @@
 #include "proto/resp/delegate/parts.h"
 
-#include "proto/flat.h"
 #include "proto/part.h"
 #include "proto/resp/commands/pubsub.h"
-#include "proto/resp/delegate/nested.h"
+#include "proto/resp/delegate/delegation.h"
 #include "proto/resp/refusal.h"
 
 struct resp_parts {
@@ -13,7 +12,6 @@ struct resp_parts {
 	struct part_rest rest;
 	struct trailer trailer;
 	bool is_muted;
-	uint16_t verb; /* of a read of a hash, whose parts are flat values; else RESP_NONE */
 	uint8_t key[];
 };
 
@@ -56,22 +54,8 @@ resp_pending_trailer(const struct resp_state *state)
 	return last;
 }
 
-/* A hash's `offset` may also be the cursor of HSCAN. */
-static bool
-has_parts(const struct resp_run *run)
-{
-	const struct request *request = run->requests;
-
-	if (!response_has_parts(run->responses) || run->command->verb == RESP_RENAME) /* see rename_large.h */
-		return false;
-	if (op_is_delegated(request->op))
-		return delegation_of(request).takes_parts;
-	return request->op == OP_GET && (run->command->compose == resp_compose_hash_all ||
-	    ((request->flags & REQUEST_FLAT) && response_is_flat_reply(run->responses)));
-}
-
 static struct resp_parts *
-add_parts(struct resp_compose *c, struct view key, const struct response *response, uint16_t verb, uint32_t trailer_len)
+add_parts(struct resp_compose *c, struct view key, const struct response *response, uint32_t trailer_len)
 {
 	struct resp_parts *parts, **end;
 
@@ -84,7 +68,7 @@ add_parts(struct resp_compose *c, struct view key, const struct response *respon
 		pubsub_lose(c->reply->facts->pubsub, LOSS_ANY);
 	if (!parts)
 		return NULL;
-	*parts = (struct resp_parts){ .rest = part_rest_of(response, view_of(parts->key, key.len)), .verb = verb,
+	*parts = (struct resp_parts){ .rest = part_rest_of(response, view_of(parts->key, key.len)),
 		.is_muted = c->out.muted };
 	if (trailer_len > 0)
 		trailer_begin(&parts->trailer, c->reply->facts, trailer_len);
@@ -97,29 +81,24 @@ add_parts(struct resp_compose *c, struct view key, const struct response *respon
 	return parts;
 }
 
+/* RENAME fetches its own parts (rename_large.h). */
 struct resp_open_account *
 resp_note_parts(struct resp_compose *c, const struct resp_run *run)
 {
-	const struct request *request = run->requests;
-	const bool is_flat = request->op == OP_GET && !response_is_flat_reply(run->responses);
-	const bool may_trail = delegation_of(request).messages == MESSAGES_TRAILED;
-	struct resp_parts *parts = !has_parts(run) ? NULL : add_parts(c, request->key, run->responses,
-	    is_flat ? request->verb : RESP_NONE, may_trail ? resp_trailer_len(run->responses) : 0);
+	const struct delegation sent = delegation_of(run->requests);
+	struct resp_parts *parts;
 
+	if (!op_is_delegated(run->requests->op) || !sent.takes_parts || run->command->verb == RESP_RENAME)
+		return NULL;
+	parts = add_parts(c, run->requests->key, run->responses,
+	    sent.messages == MESSAGES_TRAILED ? resp_trailer_len(run->responses) : 0);
 	return parts ? &parts->account : NULL;
 }
 
 void
 resp_put_large_string(struct resp_compose *c, const struct response *response)
 {
-	struct resp_gaps *gaps = c->reply->facts->gaps;
-
-	if (!gaps) {
-		add_parts(c, response->key, response, RESP_NONE, 0);
-		return;
-	}
-	CHECK(gaps->count < FRAME_OPS_MAX);
-	gaps->all[gaps->count++] = (struct resp_gap){ c->out.queue->len + c->out.used, (uint32_t)response->number };
+	add_parts(c, response->key, response, 0);
 }
 
 void
@@ -165,9 +144,7 @@ take_part(struct resp_compose *c, struct resp_parts *parts)
 	if (!resp_rest_advance(c, &parts->rest, &response))
 		return false;
 	response.value = trailer_take(&parts->trailer, response.value, parts->rest.left);
-	if (parts->verb != RESP_NONE)
-		resp_put_fields(c, parts->verb, &response);
-	else if (!parts->is_muted)
+	if (!parts->is_muted)
 		resp_put_value(&c->out, &response);
 	parts->account.ns += response.version + meter_since(meter, began_ns);
 	return true;

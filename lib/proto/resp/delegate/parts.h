@@ -44,7 +44,4 @@ struct trailer *resp_pending_trailer(const struct resp_state *state);
 struct outq *resp_parts_queue(const struct resp_state *state);
 void resp_forget_parts(struct resp_memory *memory, struct blocks *blocks);
 
-/* Composes the fields of a flat hash for HGETALL, HKEYS or HVALS, without a head. */
-void resp_put_fields(struct resp_compose *c, enum resp_verb verb, const struct response *response);
-
 #endif

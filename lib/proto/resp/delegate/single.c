@@ -1,7 +1,5 @@
 #include "proto/resp/delegate/single.h"
 
-#include "proto/resp/length.h"
-
 /*
  * A pass has FRAME_OPS_MAX shares for the replies of its delegated commands. They bound the memory of long replies, and
  * let all short ones fit into one mail (MAIL_REPLY_MAX).
@@ -14,10 +12,12 @@ enum {
 	HEAD_LEN_MAX = 16,           /* of an array or an argument, with the line end behind that */
 };
 
+/* Reads of hashes come in deep pipelines. Their owner keeps a reply that exceeds its share out of the mail. */
 static uint8_t
 shares_of(const struct resp_command *command)
 {
-	return command->flags & RESP_FLAG_BRIEF ? SHARES_OF_BRIEF : SHARES_OF_OTHER;
+	return (command->flags & RESP_FLAG_BRIEF) || (command->type == TYPE_HASH && resp_reads_one_collection(command)) ?
+	    SHARES_OF_BRIEF : SHARES_OF_OTHER;
 }
 
 uint64_t
@@ -32,9 +32,6 @@ has_room(const struct resp_parse *p, uint64_t len)
 	const struct resp_piece *piece = p->state->memory ? &p->state->memory->expanded : NULL;
 
 	CHECK(!p->replayed || p->state->memory);
-	/* A transaction that was not delegated would count as one step if all of it fitted into EXEC's pass. */
-	if (resp_may_be_joined(p))
-		return false;
 	/* The request names the version of its reply, which a queued HELLO changes only when it is composed. */
 	for (uint32_t i = 0; p->replayed && p->state->memory->survey.splices && i < p->pass->count; i++)
 		if (p->pass->requests[i].verb == RESP_HELLO)
@@ -80,39 +77,32 @@ resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, str
 	const uint32_t flags = p->command->flags;
 	struct request *request = resp_delegate(p, survey, key,
 	    (struct delegation){ .commands = text, .takes_parts = true,
-	    .is_one_command = (flags & RESP_FLAG_HANDLED) || resp_reads_named_fields(p->command->verb),
+	    .is_one_command = flags & RESP_FLAG_HANDLED,
 	    .has_no_work_limit = flags & RESP_FLAG_HASH_WRITE });
 
 	request->local = RESP_REPLY_SINGLE;
+	if (resp_reads_one_collection(p->command) && survey->keys == 1 && text.len <= VALUE_LEN_MAX)
+		request->flags = REQUEST_AS_READ;
 	p->reply_shares += shares_of(p->command);
 	p->pass->settle = p->may_be_long = true;
 	return request;
 }
 
-/* The text may come from another node. The nested connection refuses whatever is malformed. */
-bool
-resp_read_single(struct resp_parse *p, const struct request *request, const struct delegation *delegation)
+/* The text may come from another node. The caller refuses whatever is malformed. */
+const struct resp_command *
+resp_read_single(struct resp_args *args, const struct request *request, const struct delegation *delegation)
 {
-	const struct resp_command *container;
+	const struct resp_command *command, *container;
 	struct resp_hole hole;
 
 	if (!delegation->is_one_command || delegation->watched.len > 0 ||
-	    resp_read(delegation->commands, NULL, &p->args, &hole) != RESP_WHOLE || p->args.is_inline ||
-	    p->args.count == 0 || p->args.text.len != delegation->commands.len)
-		return false;
+	    resp_read(delegation->commands, NULL, args, &hole) != RESP_WHOLE || args->is_inline ||
+	    args->count == 0 || args->text.len != delegation->commands.len)
+		return NULL;
 	/* The verb does not travel between nodes. */
-	p->command = request->verb < RESP_VERB_COUNT ? resp_command(request->verb) : NULL;
-	if (!p->command || !resp_command_has_name(p->command, p->args.at[0]))
-		p->command = resp_command_find(p->args.at, p->args.held, &container);
-	return p->command && (p->command->flags & RESP_FLAG_HANDLED) && resp_command_arity(p->command, p->args.count) &&
-	    p->args.longest <= VALUE_LEN_MAX;
-}
-
-void
-resp_parse_nested_single(struct resp_parse *p)
-{
-	if (!resp_room(p, FRAME_OPS_MAX)) /* earlier replies are composed before this one is written */
-		return;
-	resp_request(p, OP_COMMAND);
-	p->stop = true;
+	command = request->verb < RESP_VERB_COUNT ? resp_command(request->verb) : NULL;
+	if (!command || !resp_command_has_name(command, args->at[0]))
+		command = resp_command_find(args->at, args->held, &container);
+	return command && (command->flags & RESP_FLAG_HANDLED) && resp_command_arity(command, args->count) &&
+	    args->longest <= VALUE_LEN_MAX ? command : NULL;
 }

@@ -1,11 +1,10 @@
 /*
- * single.h - commands that only the owner of their keys can run: scripts (eval.h), and those that have a handler
- *   (serve/redis/run/call.h).
+ * single.h - delegated requests that need nothing of their connection: scripts (eval.h), commands that only a handler
+ *   runs (serve/redis/run/call.h), and most transactions.
  *
- * How: outside a delegated transaction, each is a delegated request of its own (delegate.h), and never falls back.
- *   It shares its pass with any other commands, because each pass costs a send and a commit. Only a blocking pop
- *   (blocking.h) is alone. The owner calls the handler directly. A script, and a command within a script or a
- *   transaction, is the only request of a nested pass.
+ * How: each is a delegated request (delegate.h) that never falls back. It shares its pass with any other commands,
+ *   because each pass costs a send and a commit. Only a blocking pop (blocking.h) is alone.
+ *   A read of one collection has REQUEST_AS_READ, so it need not go to the owner.
  * Threads: the connection's worker, and the owner.
  * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
  * Bounds: a command has at most LONG_TEXT_MAX bytes.
@@ -32,12 +31,8 @@ bool resp_single_admit(struct resp_parse *p, uint64_t len);
 /* Makes the request for an admitted command. */
 struct request *resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, struct view key,
     struct view text);
-/*
- * At the owner: reads a request that is one command with a handler into p->command and p->args. Such a request needs no
- * nested connection. Returns false for any other.
- */
-bool resp_read_single(struct resp_parse *p, const struct request *request, const struct delegation *delegation);
-/* Makes the request on a nested connection: an OP_COMMAND, which ends the pass, so that p->args stay. */
-void resp_parse_nested_single(struct resp_parse *p);
+/* Where it runs: reads a request that is one command with RESP_FLAG_HANDLED. Returns NULL for any other. */
+const struct resp_command *resp_read_single(struct resp_args *args, const struct request *request,
+    const struct delegation *delegation);
 
 #endif

@@ -48,7 +48,6 @@ resp_splice_begin(struct resp_compose *c, const struct resp_run *run, struct vie
 	keep_part(c, splice, replies);
 	memory->splice = splice;
 	memory->text_at = 0;
-	memory->text_exec = false;
 	memory->owed = c->out.muted ? 0 : memory->text_count;
 }
 

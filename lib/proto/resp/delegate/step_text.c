@@ -54,13 +54,12 @@ resp_survey_queued(struct resp_survey *survey, const struct resp_parse *p)
 		survey_spliced(survey, command);
 		return;
 	}
-	survey->must_stay |= survey->flushes && resp_has_keys(command);
 	if (resp_command_writes(command)) {
 		survey->corrects_keys |= survey->has_listed;
 		survey->corrects_counts |= survey->has_counted;
 	}
 	if (resp_is_flush(command)) {
-		survey->must_stay |= facts->clustered || survey->flushes || survey->has_counted || survey->has_listed;
+		survey->misplaces_flush |= facts->clustered || survey->has_counted || survey->has_listed;
 		survey->flushes = true;
 	}
 	survey->lists |= resp_is_listing(command);

@@ -2,12 +2,11 @@
  * step_text.h - decides which commands of a transaction run in its step, and makes the text for their owner.
  *
  * In the step: commands with keys, scripts, and those that need nothing of the connection. Also listings if the scope
- *   is all keys, and on a single node one flush behind the last key.
+ *   is all keys, and on a single node flushes.
  * At the connection: all other commands, such as INFO and CLIENT. They run after the step (splice.h). If such a command
  *   changes what later ones do, the text anticipates that: a login, the version of HELLO, SCRIPT LOAD and SCRIPT FLUSH.
- * No step: a transaction `must_stay` in passes (proto/resp/transaction.c) if it has any other flush, or a flush behind
- *   a listing that the connection runs.
- * Format: these commands have meanings of their own in the text (nested.c).
+ * No step can have a flush in a cluster, or behind a listing that the connection runs.
+ * Format: these commands have meanings of their own in the text (serve/redis/run/commands.c).
  *   HELLO version              the version of later replies; no reply
  *   AUTH id                    later commands are judged for this user, as in delegation.h; le64; no reply
  *   DBSIZE                     unless the scope is all keys, the reply is CORRECTION_COUNT

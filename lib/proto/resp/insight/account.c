@@ -98,15 +98,25 @@ make_record(struct resp_compose *c, const struct resp_run *run, struct command_r
 static bool
 is_executed_transaction(const struct resp_run *run)
 {
-	return run->command->verb == RESP_EXEC && run->requests->local == RESP_REPLY_DELEGATED &&
+	return run->command->verb == RESP_EXEC && op_is_delegated(run->requests->op) &&
 	    run->responses->status == OP_STATUS_OK;
 }
 
+/* As the client has sent them. */
+static struct view
+queued_commands(const struct resp_memory *memory, const struct resp_run *run)
+{
+	return run->requests->local == RESP_REPLY_SINGLE ? delegation_of(run->requests).commands :
+	    view_of(memory->text.bytes, memory->text.len);
+}
+
 static void
-count_queued(struct resp_compose *c, const struct resp_memory *memory, struct view calls, uint64_t ns)
+count_queued(struct resp_compose *c, const struct resp_memory *memory, const struct resp_run *run, uint64_t ns)
 {
 	const struct stream_facts *facts = c->reply->facts;
-	struct view text = view_of(memory->text.bytes, memory->text.len);
+	const uint32_t count = delegation_of(run->requests).command_count;
+	const uint64_t share_ns = count > 0 ? ns / count : 0;
+	struct view text = queued_commands(memory, run), calls = resp_calls_of(run->responses);
 	struct command_record record;
 	struct resp_args args;
 	uint32_t scripts = 0;
@@ -114,7 +124,7 @@ count_queued(struct resp_compose *c, const struct resp_memory *memory, struct vi
 	for (const struct resp_command *command; (command = resp_next_queued(&text, &args)) != NULL;) {
 		if (memory->splice && !resp_is_in_step(&memory->survey, facts, command)) /* it counts when it runs */
 			continue;
-		resp_count_call(c, command->verb, ns / memory->text_count);
+		resp_count_call(c, command->verb, share_ns);
 		if (!meter_has_monitors(&facts->meter))
 			continue;
 		begin_record(c, &record);
@@ -127,10 +137,10 @@ count_queued(struct resp_compose *c, const struct resp_memory *memory, struct vi
 
 /* "EXEC" alone would not say what was slow, so each command follows with its first key. */
 static void
-add_queued(struct command_record *record, const struct resp_memory *memory)
+add_queued(struct command_record *record, const struct resp_memory *memory, const struct resp_run *run)
 {
-	struct view text = view_of(memory->text.bytes, memory->text.len);
-	uint32_t left = memory->text_count;
+	struct view text = queued_commands(memory, run);
+	uint32_t left = delegation_of(run->requests).command_count;
 	struct resp_args args;
 
 	for (const struct resp_command *command; (command = resp_next_queued(&text, &args)) != NULL; left--) {
@@ -174,8 +184,6 @@ show_command(struct resp_compose *c, const struct resp_run *run)
 	    !c->state->memory->text_is_queue))
 		return;
 	make_record(c, run, &record);
-	if (run->command->verb == RESP_EXEC) /* a record that is made of requests would have the watched keys */
-		record.count = 1;
 	insight_show(facts->meter.node, facts->worker, &record);
 	if ((flags & RESP_FLAG_SCRIPT) && run->requests->local == RESP_REPLY_SINGLE) {
 		struct view calls = resp_calls_of(run->responses);
@@ -193,7 +201,7 @@ record_command(struct resp_compose *c, const struct resp_run *run, uint64_t ns, 
 
 	make_record(c, run, &record);
 	if (is_executed_transaction(run))
-		add_queued(&record, c->state->memory);
+		add_queued(&record, c->state->memory, run);
 	if (!open) {
 		note_record(c, run->command, &record, ns);
 		return;
@@ -230,7 +238,8 @@ find_reply(const struct resp_compose *c, const struct resp_run *run, const struc
 {
 	if (c->out.queue->len == account->queued && c->out.used >= account->used)
 		return view_of(c->out.bytes + account->used, c->out.used - account->used);
-	return run->requests->local == RESP_REPLY_SINGLE ? run->responses->value : view_of(NULL, 0);
+	return run->requests->local == RESP_REPLY_SINGLE && run->command->verb != RESP_EXEC ? run->responses->value :
+	    view_of(NULL, 0);
 }
 
 static bool
@@ -300,8 +309,8 @@ resp_account_end(struct resp_compose *c, const struct resp_run *run, const struc
 	if (has_failed)
 		counters_bump(&meter->stats->commands[run->command->verb].failed, 1);
 	if (is_executed_transaction(run)) {
-		CHECK(memory); /* it has the transaction's text */
-		count_queued(c, memory, resp_calls_of(run->responses), ns);
+		CHECK(memory); /* it has had the queue */
+		count_queued(c, memory, run, ns);
 	}
 	if (meter_has_monitors(meter))
 		show_command(c, run);

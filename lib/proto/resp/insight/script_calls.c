@@ -31,18 +31,17 @@ add_record(struct script_calls *calls, uint32_t database, const struct view *arg
 }
 
 void
-script_calls_add(struct script_calls *calls, const struct resp_parse *p)
+script_calls_add(struct script_calls *calls, enum resp_verb verb, const struct resp_args *args, uint32_t database)
 {
 	calls->total++;
-	if (calls->counts[p->command->verb]++ == 0)
-		calls->verbs[calls->verb_count++] = p->command->verb;
+	if (calls->counts[verb]++ == 0)
+		calls->verbs[calls->verb_count++] = verb;
 	if (!calls->keeps_records)
 		return;
 	if (calls->len > SCRIPT_CALLS_LEN_MAX)
 		calls->left_out++;
 	else
-		add_record(calls, database_number(&p->pass->facts->databases, p->state->database), p->args.at,
-		    p->args.count);
+		add_record(calls, database, args->at, args->count);
 }
 
 void

@@ -30,8 +30,8 @@ struct script_calls {
 };
 
 void script_calls_begin(struct script_calls *calls, bool keeps_records);
-/* Adds the command at hand. */
-void script_calls_add(struct script_calls *calls, const struct resp_parse *p);
+/* `database` is the number by which clients know it. */
+void script_calls_add(struct script_calls *calls, enum resp_verb verb, const struct resp_args *args, uint32_t database);
 /* Puts the records in front of the reply that begins at `reply` and ends at out->at, if `room` bytes suffice. */
 void script_calls_prepend(struct script_calls *calls, struct writer *out, uint8_t *reply, int64_t room);
 /* The step has taken `ns`, of which each call gets an equal share. */

@@ -1,9 +1,7 @@
 #include "serve/redis/pages/ahead.h"
 
-#include "collection/hash.h"
 #include "collection/probe.h"
 #include "collection/tree.h"
-#include "proto/flat.h"
 #include "proto/resp/delegate/single.h"
 #include "serve/floats.h"
 #include "store/page_items.h"
@@ -76,6 +74,7 @@ member_step(enum resp_verb verb)
 	switch (verb) {
 	case RESP_HDEL: case RESP_SADD: case RESP_SREM: case RESP_SISMEMBER: case RESP_SMISMEMBER:
 	case RESP_ZREM: case RESP_ZSCORE: case RESP_ZMSCORE:
+	case RESP_HGET: case RESP_HMGET: case RESP_HEXISTS: case RESP_HSTRLEN:
 		return 1;
 	case RESP_HSET: case RESP_HMSET: case RESP_HSETNX: case RESP_HINCRBY: case RESP_HINCRBYFLOAT:
 	case RESP_ZRANK: case RESP_ZREVRANK:
@@ -89,18 +88,19 @@ static void
 add_command(struct searches *searches, const struct tree_head *head, const struct request *request)
 {
 	const struct delegation delegation = delegation_of(request);
-	struct resp_parse parse;
+	struct resp_args args;
+	const struct resp_command *command = resp_read_single(&args, request, &delegation);
 	enum resp_verb verb;
 	uint32_t step;
 
-	if (!resp_read_single(&parse, request, &delegation))
+	if (!command)
 		return;
-	verb = parse.command->verb;
+	verb = command->verb;
 	if (verb == RESP_ZADD || verb == RESP_ZINCRBY)
-		add_scored(searches, head, &parse.args, verb == RESP_ZADD ? RANKS_OLD_AND_NEW : RANKS_OLD_AND_SUM);
+		add_scored(searches, head, &args, verb == RESP_ZADD ? RANKS_OLD_AND_NEW : RANKS_OLD_AND_SUM);
 	step = member_step(verb);
-	for (uint32_t i = 2; step > 0 && i < parse.args.held; i += step)
-		add_member(searches, head, parse.args.at[i],
+	for (uint32_t i = 2; step > 0 && i < args.held; i += step)
+		add_member(searches, head, args.at[i],
 		    verb == RESP_ZREM || verb == RESP_ZRANK || verb == RESP_ZREVRANK ? RANKS_OLD : RANKS_NONE, 0);
 }
 
@@ -108,20 +108,12 @@ static void
 add_request(struct searches *searches, const struct tree_head *head, const struct request *request)
 {
 	const uint64_t bit = 1ull << head->name.id % 64;
-	const bool is_flat_read = request->op == OP_GET && (request->flags & REQUEST_FLAT);
-	struct view names, name;
 
 	if (head->roots[0] == 0 || (head->pages < CACHED_PAGES && (searches->seen & bit)) ||
-	    (!is_flat_read && !op_is_delegated(request->op)) || request->value.len > COMMAND_LEN_MAX)
+	    !op_is_delegated(request->op) || request->value.len > COMMAND_LEN_MAX)
 		return;
 	searches->seen |= bit;
-	if (!is_flat_read)
-		add_command(searches, head, request);
-	else if (request->client_flags == FLAT_FIELD)
-		add_member(searches, head, request->value, RANKS_NONE, 0);
-	else if (request->client_flags == FLAT_FIELDS)
-		for (names = request->value; hash_next_string(&names, &name);)
-			add_member(searches, head, name, RANKS_NONE, 0);
+	add_command(searches, head, request);
 }
 
 /* --- going down ------------------------------------------------------------------------------- */

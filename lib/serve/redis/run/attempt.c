@@ -2,23 +2,22 @@
 
 #include "base/prng.h"
 #include "proto/resp/commands/pubsub.h"
-#include "proto/resp/length.h"
+#include "proto/resp/delegate/single.h"
+#include "proto/resp/refusal.h"
+#include "serve/batch.h"
 #include "serve/floats.h"
 #include "serve/level.h"
-#include "serve/list.h"
 #include "serve/notify/track_keys.h"
 #include "serve/redis/pages/read.h"
+#include "serve/redis/run/commands.h"
 #include "serve/redis/run/correction.h"
 #include "serve/redis/run/hash_operation.h"
 #include "serve/redis/run/hash_read.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/run_handler.h"
-#include "serve/redis/run/run_script.h"
 #include "serve/redis/run/string_operation.h"
 #include "serve/write.h"
 #include "store/departures.h"
-
-enum { REPLACED_BYTES_MAX = 256 << 10 }; /* with more, replies are composed before the pass ends */
 
 /* The counters that write_execute() uses. */
 enum { COUNTED_FIRST = COUNTER_CMD_SET, COUNTED_END = COUNTER_NO_MEMORY };
@@ -71,19 +70,69 @@ attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct 
 
 /* --- one request ------------------------------------------------------------------------------ */
 
+static inline bool
+is_same_key(struct view a, struct view b)
+{
+	return a.len == b.len && (a.data == b.data || view_equal(a, b));
+}
+
+static bool
+is_in_scope(const struct attempt *attempt, struct view key)
+{
+	return serve_has_one_writer(attempt->serve) || slot_of_key(key) == attempt->request->slot;
+}
+
 /* Returns false if the key is in another slot than the delegated request's. */
 static bool
 admit_key(const struct attempt *attempt, struct view key, uint64_t *digest)
 {
-	const struct serve *serve = attempt->serve;
 	const struct request *delegated = attempt->request;
 
-	if (key.len == delegated->key.len && (key.data == delegated->key.data || view_equal(key, delegated->key))) {
+	if (is_same_key(key, attempt->known.key)) { /* a stored key is never empty */
+		*digest = attempt->known.digest;
+		return true;
+	}
+	if (is_same_key(key, delegated->key)) {
 		*digest = delegated->digest;
 		return true;
 	}
-	*digest = store_digest(serve->config.store, key);
-	return serve_has_one_writer(serve) || slot_of_key(key) == delegated->slot;
+	*digest = store_digest(attempt->serve->config.store, key);
+	return is_in_scope(attempt, key);
+}
+
+void
+attempt_look_ahead(struct attempt *attempt, const struct view *names, uint32_t count, struct look_ahead *ahead)
+{
+	const struct serve_config *config = &attempt->serve->config;
+	struct writer room = writer_of(ahead->room, sizeof ahead->room);
+	const struct item *items[LOOK_AHEAD_MAX];
+	struct lookup lookups[LOOK_AHEAD_MAX];
+	uint8_t places[LOOK_AHEAD_MAX];
+	uint64_t expired;
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct view key = names[i];
+		uint8_t *prefixed;
+
+		ahead->keys[i] = (struct known_key){ 0 };
+		if (count == 1 || !key.data || !resp_is_key(key))
+			continue;
+		if (key_needs_prefix(attempt->client.database, key)) {
+			if (!(prefixed = writer_take(&room, DATABASE_PREFIX_LEN + key.len)))
+				continue;
+			key = key_in_database(prefixed, attempt->client.database, key);
+		}
+		if (is_same_key(key, attempt->request->key) || !is_in_scope(attempt, key)) /* the burst has found that */
+			continue;
+		places[n] = (uint8_t)i;
+		lookups[n++] = (struct lookup){ .key = key, .shard = config->worker };
+	}
+	digest_lookups(config->store, lookups, n);
+	for (uint32_t i = 0; i < n; i++)
+		ahead->keys[places[i]] = (struct known_key){ lookups[i].key, lookups[i].digest };
+	if (n > 1)
+		store_find(config->store, attempt->now, lookups, n, items, &expired);
 }
 
 /* Sets slot and digest. Returns false if the sender should not have delegated this request. */
@@ -129,7 +178,8 @@ note_request(struct attempt *attempt, const struct request *request, const struc
 static bool
 reads_all_copies(const struct attempt *attempt)
 {
-	return attempt->serve->ring && serve_read_level(attempt->serve) == LEVEL_ALL && !attempt->reads_to_write;
+	return attempt->serve->ring && !attempt->reads_to_write && (serve_read_level(attempt->serve) == LEVEL_ALL ||
+	    (attempt->request->op == OP_QUERY && request_level(attempt->request) == LEVEL_ALL));
 }
 
 /* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
@@ -207,40 +257,6 @@ attempt_write(struct attempt *attempt, const struct request *request, struct res
 		attempt->allowance.left -= float_work(response->value);
 }
 
-/* The flush takes effect with the commit. Only listings may follow it (proto/resp/delegate/step_text.h). */
-static void
-note_flush(struct attempt *attempt, const struct request *request, struct response *response)
-{
-	CHECK(!attempt->flushes && attempt->request->op == OP_COMMAND);
-	attempt->flushes = true;
-	attempt->flush_scope = (uint8_t)request->client_flags;
-	respond(response, OP_STATUS_OK);
-}
-
-static bool
-has_flushed(const struct attempt *attempt, uint8_t database)
-{
-	return attempt->flushes &&
-	    (attempt->flush_scope == SCOPE_ALL || attempt->flush_scope == scope_of_database(database));
-}
-
-/* A step lists keys only if its scope is all keys. */
-static ON_WORKER void
-execute_listing(struct attempt *attempt, const struct request *request, struct response *response)
-{
-	struct serve *serve = attempt->serve;
-	uint32_t items = list_page(serve, attempt->now, request, attempt->page, response);
-
-	if (has_flushed(attempt, key_database(request->key)))
-		response->number = response->total_len = response->value.len = 0; /* an empty last page */
-	if (attempt->hold)
-		attempt->hold->has_listed = true;
-	if (request->options & (REQUEST_TALLY | REQUEST_RANDOM))
-		items += write_set_count(attempt->writes);
-	attempt->allowance.left -= (int64_t)items * WORK_PER_WALKED;
-	attempt->read_staged |= serve->commit_wait != NULL;
-}
-
 /* Returns OK unless the attempt must end. A command's own error, such as a wrong type, does not; a limit does. */
 static enum op_status
 judge_request(struct attempt *attempt, enum op_status status)
@@ -264,11 +280,6 @@ static ON_WORKER enum op_status
 execute_request(struct attempt *attempt, const struct request *request, struct response *response)
 {
 	attempt->allowance.left -= WORK_PER_REQUEST;
-	if (request->op == OP_NONE) {
-		respond(response, request->local);
-		return !allowance_holds(&attempt->allowance) || limits_end_at_refusal(attempt, request->local) ?
-		    OP_STATUS_OVER_LIMIT : OP_STATUS_OK;
-	}
 	if (op_has_key(request->op) && doubt_hides(&attempt->serve->doubts, request->digest)) {
 		respond(response, OP_STATUS_BUSY_KEY_IN_DOUBT);
 		return OP_STATUS_BUSY_KEY_IN_DOUBT;
@@ -279,18 +290,10 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		execute_read(attempt, request, response);
 	else if (request->op == OP_PART)
 		long_reply_write_part(attempt, request, response);
-	else if (request->op == OP_KEYS)
-		execute_listing(attempt, request, response);
-	else if (request->op == OP_FLUSH)
-		note_flush(attempt, request, response);
 	else if (hash_operation_loads(request))
 		hash_operation_load(attempt, request, response);
 	else if (!string_operation_write(attempt, request, response))
 		attempt_write(attempt, request, response);
-	/* A request that is not delegated gets the bytes in parts (serve/redis/pages/string_reply.h). */
-	if (response->has_item && value_is_string_head(response->client_flags, response->value) &&
-	    request != attempt->request && request_reads_large_string(request) && attempt->allowance.left >= 0)
-		string_operation_read(attempt, request, response);
 	if (__builtin_expect(attempt->delegation.takes_accesses, 0))
 		note_request(attempt, request, response);
 	return judge_request(attempt, response->status);
@@ -321,14 +324,9 @@ attempt_find(struct attempt *attempt, struct view key, const struct item **item)
 		CHECK(judge_request(attempt, response.status) != OP_STATUS_OK); /* a refused read is no miss */
 		return judge_request(attempt, response.status);
 	}
-	attempt->tally.gets++;
-	if (*item) {
-		attempt->tally.hits++;
-		item_read(*item);
-		read_note(attempt->now, *item);
-	} else {
+	read_use(&attempt->tally, attempt->now, *item);
+	if (!*item)
 		replicate_miss(attempt, key, digest, &response);
-	}
 	return judge_request(attempt, response.status);
 }
 
@@ -362,141 +360,25 @@ check_watched(struct attempt *attempt)
 	return in.failed ? OP_STATUS_BAD_REQUEST : response.status;
 }
 
-/* --- one pass --------------------------------------------------------------------------------- */
+/* --- a whole request -------------------------------------------------------------------------- */
 
-/* Also looks the keys up in batches, so that their cache misses overlap. */
-static ON_WORKER bool
-admit_pass(struct attempt *attempt, struct resp_nested *nested)
+enum op_status
+attempt_end_reply(struct attempt *attempt, const struct writer *out)
 {
-	const struct serve *serve = attempt->serve;
-	const struct item *items[LOOKUP_BATCH_MAX];
-	struct lookup lookups[LOOKUP_BATCH_MAX];
-
-	for (uint32_t i = 0; i < nested->count;) {
-		uint64_t gets = 0, expired = 0;
-		uint32_t n = 0;
-
-		for (; i < nested->count && n < LOOKUP_BATCH_MAX; i++) {
-			struct request *request = &nested->requests[i];
-
-			if (request->op == OP_NONE || request->op == OP_KEYS || request->op == OP_FLUSH)
-				continue;
-			if (!admit_request(attempt, request))
-				return false;
-			gets |= (uint64_t)(request->op == OP_GET) << n;
-			lookups[n++] = (struct lookup){ request->key, request->digest, serve->config.worker };
-		}
-		if (n > 1 || gets != 0)
-			store_find(serve->config.store, nested->now, lookups, n, items, &expired);
-		attempt->tally.expired += (uint64_t)__builtin_popcountll(expired & gets);
-	}
-	return true;
-}
-
-/* Returns false beyond a limit. The replies are copied at once, because they may refer to replaced items. */
-static ON_WORKER bool
-compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t end, struct writer *out)
-{
-	struct outq *replies = &nested->out;
-	bool is_composed = resp_nested_compose(nested, from, end, &attempt->allowance.left);
-	const uint64_t gaps_len = attempt->span_count > 0 ? string_gaps_len(attempt, nested) : 0;
-	uint8_t *to = is_composed ? writer_take(out, replies->len + gaps_len) : NULL;
-
-	if (!to) {
-		attempt->limit = STEP_LIMIT_REPLY;
-		return false;
-	}
-	attempt->allowance.left -= replies->len;
-	if (attempt->allowance.left < 0)
-		return false;
-	if (gaps_len > 0 && !string_fill_gaps(attempt, nested, to))
-		return false;
-	if (gaps_len == 0 && replies->len > 0)
-		outq_read(replies, 0, to, replies->len);
-	outq_clear(&attempt->blocks, replies);
-	attempt->kept = attempt->span_count = 0;
-	write_set_free_replaced(attempt->writes);
-	return true;
-}
-
-/* Composes the replies from `from` on, and then lets a handler write that of request `at`. */
-static ON_WORKER enum op_status
-read_by_handler(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t at, struct writer *out)
-{
-	if (from < at && !compose_replies(attempt, nested, from, at, out))
-		return OP_STATUS_OVER_LIMIT;
-	return hash_read_run(attempt, &nested->requests[at], out);
-}
-
-static ON_WORKER enum op_status
-execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
-{
-	const struct write_set_usage *usage = write_set_usage(attempt->writes);
-
-	for (uint32_t composed = 0, end = 0; end < nested->count;) {
-		const struct request *request = &nested->requests[end];
-		struct response *response = &nested->responses[end++];
-		enum op_status status = execute_request(attempt, request, response);
-
-		if (status != OP_STATUS_OK)
-			return status;
-		if (attempt->needs_handler) {
-			if ((status = read_by_handler(attempt, nested, composed, end - 1, out)) != OP_STATUS_OK)
-				return status;
-			composed = end;
-			continue;
-		}
-		if (request->op == OP_GUARD && response->status != OP_STATUS_OK)
-			for (uint32_t skipped = 0; skipped < request->length; skipped++)
-				respond(&nested->responses[end++], response->status);
-		CHECK(end <= nested->count);
-		/* A later write could change the pages that a span names. */
-		if (end < nested->count &&
-		    ((usage->replaced_bytes + attempt->kept <= REPLACED_BYTES_MAX && attempt->span_count == 0) ||
-		    !resp_nested_is_boundary(nested, end)))
-			continue;
-		if (!compose_replies(attempt, nested, composed, end, out))
-			return OP_STATUS_OVER_LIMIT;
-		composed = end;
-	}
-	return OP_STATUS_OK;
-}
-
-static ON_WORKER enum op_status
-execute_single(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
-{
-	const struct resp_state *state = resp_state(&nested->state);
-
-	if ((nested->parse.command->flags & RESP_FLAG_HANDLED) || resp_reads_named_fields(nested->parse.command->verb))
-		return handler_run(attempt, &nested->parse, state->database, state->shown & RESP_SHOWN_3, out);
-	CHECK(nested == &attempt->nested); /* a script cannot run another */
-	if (nested->parse.command->verb == RESP_DBSIZE)
-		return correction_mark_count(attempt, state->database);
-	if (nested->parse.command->verb == RESP_CLUSTER_GETKEYSINSLOT)
-		return correction_mark_keys(attempt, state->database);
-	return run_script(attempt);
+	if (!out->failed)
+		return OP_STATUS_OK;
+	attempt->limit = STEP_LIMIT_REPLY;
+	return OP_STATUS_OVER_LIMIT;
 }
 
 enum op_status
-attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+attempt_reply_error(struct attempt *attempt, const char *error, struct writer *out)
 {
-	enum op_status status = OP_STATUS_OK;
-
-	while (status == OP_STATUS_OK && resp_text_left(resp_state(&nested->state)->memory)) {
-		const struct limits_mark mark = limits_mark(attempt);
-
-		if (!resp_nested_parse(nested))
-			return OP_STATUS_BAD_REQUEST;
-		if (nested->count == 1 && nested->requests->op == OP_COMMAND)
-			status = execute_single(attempt, nested, out);
-		else if (admit_pass(attempt, nested))
-			status = execute_pass(attempt, nested, out);
-		else
-			status = OP_STATUS_BAD_REQUEST;
-		if (nested == &attempt->nested)
-			limits_weigh_pass(attempt, &mark);
-	}
-	return status;
+	if (resp_limit_of(error) != 0)
+		attempt->met_limit = resp_limit_of(error);
+	writer_text(out, error);
+	writer_text(out, "\r\n");
+	return attempt_end_reply(attempt, out);
 }
 
 /* A monitor must not make a reply too long for its buffer, or too long to be kept for a retry. */
@@ -534,14 +416,26 @@ add_notes(struct attempt *attempt)
 	return OP_STATUS_OVER_LIMIT;
 }
 
+void
+attempt_take(struct attempt *attempt, const struct now *now, const struct request *request, bool may_read)
+{
+	attempt->now = now;
+	attempt->request = request;
+	attempt->delegation = delegation_of(request);
+	attempt->commands->command =
+	    may_read ? resp_read_single(&attempt->commands->args, request, &attempt->delegation) : NULL;
+	attempt->is_single = attempt->commands->command != NULL;
+}
+
 static void
 begin(struct attempt *attempt)
 {
+	attempt->client = (struct step_client){ attempt->delegation.user, key_database(attempt->request->key),
+		.resp3 = attempt->delegation.resp3 };
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
-	attempt->scripts = attempt->kept = attempt->span_count = attempt->last_mark = attempt->met_limit = 0;
-	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = attempt->flushes = false;
-	attempt->needs_handler = false;
+	attempt->scripts = attempt->flushes = attempt->kept = attempt->last_mark = attempt->met_limit = 0;
+	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = attempt->needs_handler = false;
 	attempt->trailer_len = 0;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
@@ -561,22 +455,11 @@ attempt_run_one(struct attempt *attempt, struct response *response)
 	return status == OP_STATUS_OK && attempt->needs_handler ? hash_read_respond(attempt, response) : status;
 }
 
-static struct stream_leading
-leading_of(const struct serve_ring *ring)
-{
-	if (!ring || ring->self == RING_NOBODY)
-		return (struct stream_leading){ 0 };
-	return (struct stream_leading){ ring->snapshot.topology.epoch, ring->snapshot.leaders_epoch,
-		ring->snapshot.topology.members[ring->self].index };
-}
-
 enum op_status
 attempt_run(struct attempt *attempt)
 {
 	const struct delegation *delegation = &attempt->delegation;
-	const uint8_t database = key_database(attempt->request->key);
 	const struct broker *broker = attempt->serve->pubsub.broker;
-	struct resp_nested *nested = &attempt->nested;
 	enum op_status status;
 
 	begin(attempt);
@@ -584,23 +467,15 @@ attempt_run(struct attempt *attempt)
 		attempt->limit = STEP_LIMIT_REPLY;
 		return OP_STATUS_OVER_LIMIT;
 	}
-	/* Not earlier: if a long reply finds no room, the former attempt shows why the reply is long. */
-	attempt->data_lead = 0;
 	if (attempt->is_single)
-		return handler_run(attempt, &nested->parse, database, delegation->resp3, &attempt->out);
+		return handler_run(attempt, attempt->commands->command, &attempt->commands->args, &attempt->out);
 	accessed_clear(&attempt->accessed);
 	script_calls_begin(&attempt->called, delegation->takes_calls);
 	collected_begin(&attempt->collected, attempt->messages, delegation,
 	    broker ? broker->inline_max : VALUE_LEN_MAX);
-	nested->facts.collected = attempt->calls.facts.collected =
-	    delegation->messages != MESSAGES_NONE ? &attempt->collected : NULL;
-	nested->facts.leading = attempt->calls.facts.leading = leading_of(attempt->serve->ring);
-	resp_nested_open(nested, attempt->now, database, delegation);
 	status = delegation->watched.len > 0 ? check_watched(attempt) : OP_STATUS_OK;
 	if (status == OP_STATUS_OK)
-		status = attempt_execute(attempt, nested, &attempt->out);
-	resp_nested_close(nested);
-	CHECK(attempt->blocks.used == 0);
+		status = commands_run(attempt);
 	if (status == OP_STATUS_OK && attempt->last_mark != 0)
 		status = correction_finish(attempt);
 	status = status == OP_STATUS_OK ? add_notes(attempt) : status;

@@ -12,7 +12,8 @@
 #include "proto/resp/delegate/collected.h"
 #include "proto/resp/delegate/accessed.h"
 #include "proto/resp/delegate/delegate.h"
-#include "proto/resp/delegate/nested.h"
+#include "proto/resp/insight/script_calls.h"
+#include "proto/rights.h"
 #include "serve/read.h"
 #include "serve/redis/pages/long_reply.h"
 #include "serve/redis/pages/storage.h"
@@ -20,14 +21,34 @@
 #include "store/write_set.h"
 
 enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32, KEPT_LEN_MAX = 4 << 20, WORK_LIMIT_DEFAULT_S = 30 };
+enum { READ_REPLIES_SIZE = 256 << 10 };
 enum { WORK_PER_WALKED = 32 }; /* for each item that a listing looks at */
 /* A step that needs more is a long one (long_step.h). Any command on a flat collection needs less memory. */
 enum { ATTEMPT_WORK = 2 * WORK_SLICE, ATTEMPT_MEMORY = 16 << 20 };
 
-/* Bytes of a large string that a reply still lacks (string_operation.h). */
-struct string_span {
-	struct tree_head head;
-	struct byte_range range;
+/* What a step knows of its client's connection. Commands may change it. */
+struct step_client {
+	uint64_t user;    /* as in delegation.h */
+	uint8_t database;
+	bool resp3;
+	bool is_unjudged; /* the text has changed the user, so the sender has not judged its commands */
+};
+
+struct step_command {
+	const struct resp_command *command;
+	struct resp_args args;
+};
+
+/* A key within the step's scope, and its digest. All zero: none. */
+struct known_key {
+	struct view key;
+	uint64_t digest;
+};
+
+enum { LOOK_AHEAD_MAX = 16 };
+struct look_ahead {
+	struct known_key keys[LOOK_AHEAD_MAX];
+	uint8_t room[LOOK_AHEAD_MAX * 128]; /* for those with a prefix */
 };
 
 /* The cached cardinality of a recently counted HyperLogLog (types/hyperloglog.c). */
@@ -61,7 +82,7 @@ struct attempt {
 	bool may_wait;          /* the request may wait for memory or entries */
 	bool must_run;          /* the request cannot be put off to a later round */
 	bool has_more_work, has_more_memory, has_more_writes; /* a long step would have a higher limit */
-	bool is_single;         /* the request is one command with a handler, and nested.parse has its arguments */
+	bool is_single;         /* the request is one command with RESP_FLAG_HANDLED, which is commands[0] */
 	bool is_long;           /* an earlier attempt exceeded the buffer `reply` */
 	bool stays_flat;        /* an earlier attempt exceeded the step's limits by converting a collection to pages */
 	/* results */
@@ -72,12 +93,9 @@ struct attempt {
 	bool read_staged;       /* the attempt may have seen an uncommitted write */
 	bool has_only_read;     /* the attempt found its key and changed nothing, not even by an eviction */
 	enum step_limit limit;  /* the limit that ended the attempt, other than those on work and writes */
-	int64_t data_lead;      /* the work that stored data has caused, minus all other work (limits.h) */
-	int64_t clock_work;     /* the total work that long steps were charged beyond their estimates */
 	uint8_t met_limit;      /* the limit that made one of the commands fail (proto/resp/refusal.h) */
 	bool has_counted;       /* one of the writes has used `counters` */
-	bool flushes;           /* the commit must flush `flush_scope` */
-	uint8_t flush_scope;
+	uint32_t flushes;       /* the number of commands that have flushed */
 	uint32_t last_mark;     /* where the last mark of correction.h ends in the reply; 0: there is none */
 	uint32_t scripts;       /* the number of scripts that the attempt has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
@@ -91,9 +109,9 @@ struct attempt {
 	uint32_t trailer_len;   /* of the messages at the end of the reply */
 	struct read_tally tally;
 	struct counters *counters; /* what the writes have counted */
-	struct blocks blocks;
-	struct resp_nested nested;
 	/* scripts and handlers */
+	struct step_client client;
+	struct known_key known; /* that the next command will probably use */
 	uint64_t seed;
 	bool is_in_script;
 	bool acts_on_misses; /* the script or handler that reads may write */
@@ -105,13 +123,12 @@ struct attempt {
 	struct storage storage;
 	struct collection nothing; /* what a handler opens after a failure */
 	struct script_vm *vm;
-	struct resp_nested calls;
+	struct step_command commands[LOOK_AHEAD_MAX]; /* that have been read */
 	uint8_t page[KEYS_WIDE_MAX]; /* one page of a listing of keys */
-	uint32_t span_count;
-	struct string_span spans[FRAME_OPS_MAX];
 	struct accessed accessed;    /* the accessed keys, if the delegation asks for them */
 	struct script_calls called;
 	struct known_count counts[KNOWN_COUNTS];
+	uint8_t read_replies[READ_REPLIES_SIZE]; /* of command_read(), until the burst ends */
 };
 
 /* Whether a request may run as a long step. */
@@ -125,6 +142,13 @@ static inline struct view
 attempt_reply(const struct attempt *attempt)
 {
 	return view_of(attempt->out_start, (uint32_t)(attempt->out.at - attempt->out_start));
+}
+
+/* The result lasts only until a long step pauses. */
+static inline const struct acl_user *
+attempt_user(const struct attempt *attempt)
+{
+	return delegated_user(attempt->serve->facts.facts.acl, attempt->client.user);
 }
 
 static inline uint64_t
@@ -145,20 +169,23 @@ void attempt_destroy(struct attempt *attempt);
 /* Between steps: reserves addresses for a step_memory of so many bytes; frees them, and the interpreter. */
 bool attempt_reserve(struct attempt *attempt, uint64_t bytes);
 void attempt_release(struct attempt *attempt);
-/* Between tries: makes `blocks` hold the longest reply, if it was too small. False: it has not changed. */
-bool attempt_widen_blocks(struct attempt *attempt);
-/* Between steps: takes that back. */
-void attempt_narrow_blocks(struct attempt *attempt);
 
+/* Takes `request` for the next tries. With `may_read` false its text is left to them. */
+void attempt_take(struct attempt *attempt, const struct now *now, const struct request *request, bool may_read);
 /* Runs its delegated request. Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
 enum op_status attempt_run(struct attempt *attempt) ON_WORKER;
 /* The same for any other request, which gets its own response. */
 enum op_status attempt_run_one(struct attempt *attempt, struct response *response) ON_WORKER;
-/* Executes the rest of a connection's text, and writes the replies. Returns OK, or the reason to abort. */
-enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;
+/* A command's reply has been written. Returns OK, or the reason to abort. */
+enum op_status attempt_end_reply(struct attempt *attempt, const struct writer *out);
+/* The same, but first writes an error, which lacks its line end. */
+enum op_status attempt_reply_error(struct attempt *attempt, const char *error, struct writer *out);
+/* Looks keys of the client's database up together, so that their cache misses overlap. A name may lack data. */
+void attempt_look_ahead(struct attempt *attempt, const struct view *names, uint32_t count,
+    struct look_ahead *ahead) ON_WORKER;
 /* Finds a key for a handler; *item is NULL if it is missing. Returns OK, or the reason to abort. */
 enum op_status attempt_find(struct attempt *attempt, struct view key, const struct item **item) ON_WORKER;
-/* Executes one write of a handler. Returns OK, or the reason to abort. */
+/* Executes one operation of a handler. Returns OK, or the reason to abort. */
 enum op_status attempt_request(struct attempt *attempt, struct request *request, struct response *response) ON_WORKER;
 /* For string_operation.c: the ordinary code of a write. */
 void attempt_write(struct attempt *attempt, const struct request *request, struct response *response) ON_WORKER;

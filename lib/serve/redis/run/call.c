@@ -3,6 +3,7 @@
 #include "serve/floats.h"
 #include "serve/redis/pages/string.h"
 #include "serve/redis/run/direct.h"
+#include "serve/redis/run/limits.h"
 #include "store/queues.h"
 
 enum { NAMED_LEN_MAX = 512 };
@@ -39,7 +40,21 @@ call_fail_naming(struct call *call, const char *error, struct view first, struct
 void
 call_refuse(struct call *call, enum resp_reply_code code)
 {
-	call_fail(call, resp_reply_text(code));
+	const char *error = resp_reply_text(code);
+
+	if (!call_has_failed(call) && !call->direct && limits_end_at_refusal(call->attempt, code))
+		call_abort(call, OP_STATUS_OVER_LIMIT);
+	else if (error[0] == '%')
+		call_fail_naming(call, error + 1, view_text(resp_command(call->verb)->name), view_of(NULL, 0));
+	else
+		call_fail(call, error);
+}
+
+void
+call_abort(struct call *call, enum op_status status)
+{
+	call->status = status;
+	workspace_fail(&call->space, FAULT_CALLER);
 }
 
 /* --- arguments -------------------------------------------------------------------------------- */
@@ -219,6 +234,13 @@ call_write_in(struct call *call, uint8_t database, uint32_t arg, struct request 
 
 	request.key = key_at(call, arg, database);
 	return execute(call, &request, call->event, &response) ? response.status : OP_STATUS_BAD_REQUEST;
+}
+
+bool
+call_execute(struct call *call, uint32_t arg, struct request *request, struct response *response)
+{
+	request->key = key_at(call, arg, call->database);
+	return execute(call, request, call->event, response);
 }
 
 enum op_status
@@ -420,10 +442,8 @@ call_store(struct call *call)
 			call->space.allowance->left += WORK_PER_REQUEST + (int64_t)(request.value.len < opened->len ?
 			    request.value.len : opened->len);
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
-		if (execute(call, &request, event, &response) && response.status == OP_STATUS_TOO_LARGE) {
-			call->status = OP_STATUS_OVER_LIMIT;
-			workspace_fail(&call->space, FAULT_CALLER);
-		}
+		if (execute(call, &request, event, &response) && response.status == OP_STATUS_TOO_LARGE)
+			call_abort(call, OP_STATUS_OVER_LIMIT);
 		if (opened->next_event != KEY_EVENT_NONE && !call_has_failed(call))
 			keyspace_add(call->attempt->serve, opened->next_event, opened->key);
 	}

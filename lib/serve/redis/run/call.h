@@ -42,7 +42,7 @@ struct call {
 	bool resp3;
 	uint8_t database; /* of its keys */
 	const struct resp_args *parsed;
-	const struct resp_scan *scan; /* of HSCAN, instead */
+	const struct resp_scan *scan; /* instead, for hash_read.h */
 	const struct database_rules *rules;
 	struct workspace space;
 	struct prng random;
@@ -58,15 +58,10 @@ struct call {
 };
 
 #define RESP_COMMAND(...)
-#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, handler, ...) \
+#define RESP_BOTH(verb, name, arity, flags, first, last, step, group, since, parser, composer, handler, ...) \
 	void handle_##handler(struct call *call) ON_WORKER;
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
-/* For hash_read.h. */
-void handle_hash_field(struct call *call) ON_WORKER;
-void handle_hmget(struct call *call) ON_WORKER;
-void handle_hash_listing(struct call *call) ON_WORKER;
-void handle_hscan(struct call *call) ON_WORKER;
 
 static inline bool
 call_has_failed(const struct call *call)
@@ -78,7 +73,10 @@ call_has_failed(const struct call *call)
 void call_fail(struct call *call, const char *error);
 /* Likewise. A client's two texts, without line ends, take the places of the first two % in `error`. */
 void call_fail_naming(struct call *call, const char *error, struct view first, struct view second);
+/* If the error names something, that is the command. */
 void call_refuse(struct call *call, enum resp_reply_code code);
+/* Ends the whole step with this status. */
+void call_abort(struct call *call, enum op_status status);
 
 /* --- arguments, by their number --------------------------------------------------------------- */
 
@@ -118,6 +116,8 @@ void call_mark_queue(struct call *call, uint32_t arg) ON_WORKER;
  */
 enum op_status call_write(struct call *call, uint32_t arg, struct request request) ON_WORKER;
 enum op_status call_write_in(struct call *call, uint8_t database, uint32_t arg, struct request request) ON_WORKER;
+/* Executes any operation on a key likewise, and completes the request. Returns false after a failure. */
+bool call_execute(struct call *call, uint32_t arg, struct request *request, struct response *response) ON_WORKER;
 
 /* Writes the pages of a new collection, and then its head as call_write_in() does. `request` lacks the value. */
 enum op_status call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged *paged,

@@ -1,7 +1,6 @@
 #include "serve/redis/run/command.h"
 
 #include "base/mutation.h"
-#include "proto/resp/delegate/single.h"
 #include "serve/flush.h"
 #include "serve/owner.h"
 #include "serve/redis/run/direct.h"
@@ -12,7 +11,9 @@
 
 enum {
 	SHORT_REPLY_LEN = 1024,          /* needs no item, and so no room in the shard */
+	MAILED_READ_LEN = MAIL_REPLY_MAX / FRAME_OPS_MAX, /* the same, if a whole pass of them must fit a mail */
 	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further commands wait for their turn */
+	READ_WORK_PER_BYTE = 8,
 	DEBT_MAX = 8 * WORK_SLICE,       /* with more, a heavy read that cannot wait is refused */
 };
 
@@ -67,9 +68,10 @@ take_part_item(struct serve *serve, const struct now *now, const struct request 
 static ON_WORKER enum op_status
 place_reply(struct serve *serve, const struct now *now, struct view key, struct view reply, struct response *response)
 {
+	const uint32_t short_len = request_is_handled_read(serve->attempt->request) ? MAILED_READ_LEN : SHORT_REPLY_LEN;
 	struct item *item;
 
-	if (reply.len <= SHORT_REPLY_LEN && serve->scratch_used < SCRATCH_SIZE / 2) {
+	if (reply.len <= short_len && serve->scratch_used < SCRATCH_SIZE / 2) {
 		memcpy(serve->scratch + serve->scratch_used, reply.data, reply.len);
 		response->value = view_of(serve->scratch + serve->scratch_used, reply.len);
 		serve->scratch_used += reply.len;
@@ -107,6 +109,7 @@ command_replay(struct serve *serve, const struct now *now, const struct request 
 {
 	struct view reply = replies_find(serve->replies, request->client, request->sequence, response->number);
 
+	serve->attempt->request = request;
 	if (MUTATED(&serve->config, RETRY_RUNS_AGAIN))
 		command_execute(serve, now, &(struct request){ .op = OP_COMMAND, .key = request->key,
 		    .digest = request->digest, .slot = request->slot, .value = request->value,
@@ -173,17 +176,6 @@ prepare(struct attempt *attempt, const struct now *now)
 	return status;
 }
 
-/*
- * The prepared writes have their version, so the flush hides those in its scope although they are published later.
- * Neither a reader nor the log ever has them without the flush.
- */
-static ON_WORKER enum op_status __attribute__((noinline))
-flush_before_commit(struct attempt *attempt, const struct now *now)
-{
-	CHECK(!attempt->serve->config.ring);
-	return flush_execute(attempt->serve, now, &(struct request){ .client_flags = attempt->flush_scope }, 0);
-}
-
 /* Commits the attempt and puts its reply into the response. Otherwise aborts it, and returns the reason. */
 static ON_WORKER enum op_status
 commit(struct attempt *attempt, const struct now *now, struct response *response)
@@ -199,8 +191,8 @@ commit(struct attempt *attempt, const struct now *now, struct response *response
 	}
 	if (status == OP_STATUS_OK)
 		status = take_reply(serve, now, reply, response, &for_replicas);
-	if (__builtin_expect(attempt->flushes, 0) && status == OP_STATUS_OK)
-		status = flush_before_commit(attempt, now);
+	if (__builtin_expect(attempt->flushes > 0, 0) && status == OP_STATUS_OK)
+		status = flush_in_step(serve, now, attempt->writes);
 	if (status != OP_STATUS_OK) {
 		tries_abort(attempt);
 		return status;
@@ -283,7 +275,6 @@ try_direct(struct serve *serve, const struct now *now, struct response *response
 	struct item *for_replicas = NULL;
 	struct direct direct;
 
-	attempt->allowance.left = WORK_LIGHT;
 	respond(response, OP_STATUS_OK);
 	if (!direct_prepare(attempt, &direct) ||
 	    take_reply(serve, now, attempt_reply(attempt), response, &for_replicas) != OP_STATUS_OK ||
@@ -295,21 +286,7 @@ try_direct(struct serve *serve, const struct now *now, struct response *response
 	}
 	keep_reply(serve, attempt_reply(attempt), response, for_replicas);
 	attempt->work = (uint64_t)(WORK_LIGHT - attempt->allowance.left);
-	return true;
-}
-
-static ON_WORKER bool
-try_direct_read(struct serve *serve, const struct now *now, struct response *response)
-{
-	struct attempt *attempt = serve->attempt;
-
-	attempt->allowance.left = WORK_LIGHT;
-	if (!direct_read_fields(attempt, response) ||
-	    place_reply(serve, now, attempt->request->key, attempt->flat, response) != OP_STATUS_OK)
-		return false;
-	read_count(serve->config.counters, &attempt->tally);
-	attempt->work = (uint64_t)(WORK_LIGHT - attempt->allowance.left);
-	attempt->has_only_read = !response->pins; /* an item for the reply may have evicted a key */
+	attempt->has_only_read = attempt->request->op == OP_QUERY && !response->pins; /* an item may evict a key */
 	return true;
 }
 
@@ -321,6 +298,8 @@ execute_long(struct serve *serve, const struct now *now, const struct request *r
 	struct mail_step *history = &own->long_mail->step;
 	enum op_status status;
 
+	own->now = now;
+	own->request = request;
 	step = long_step_claim(serve, now, own->long_mail, request, &status, response);
 	if (!step) {
 		own->wait = own->has_turn ? WAIT_STEP : WAIT_TURN;
@@ -368,18 +347,12 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	enum op_status status;
 	int64_t allowed;
 
-	attempt->now = now;
-	attempt->request = request;
 	if (__builtin_expect(attempt->long_mail != NULL, 0)) {
 		execute_long(serve, now, request, response);
 		return;
 	}
-	attempt->delegation = delegation_of(request);
-	if (request->op == OP_GET && try_direct_read(serve, now, response))
-		return;
 	/* Even reading a longer text is too much for a round. */
-	attempt->is_single = (request->value.len <= ATTEMPT_WORK || !serve->config.steps) &&
-	    resp_read_single(&attempt->nested.parse, request, &attempt->delegation);
+	attempt_take(attempt, now, request, request->value.len <= ATTEMPT_WORK || !serve->config.steps);
 	if (attempt->is_single && try_direct(serve, now, response))
 		return;
 	allowed = allow_work(attempt);
@@ -401,6 +374,30 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 		respond_abort(attempt, status, response);
 	attempt->work += attempt_spent(attempt, allowed);
 	budget_charge_reply(serve, attempt->work);
+}
+
+/* Work uses up the room for replies too, which thus bounds the time of a burst. */
+bool
+command_read(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
+    const struct item *item, struct response *response)
+{
+	struct attempt *attempt = serve->attempt;
+	uint8_t *room = attempt->read_replies + serve->read_replies_used;
+	const uint32_t left = READ_REPLIES_SIZE - serve->read_replies_used;
+	struct view reply;
+
+	attempt_take(attempt, now, request, request->value.len <= WORK_LIGHT);
+	if (!direct_read(attempt, item, writer_of(room, left < WORK_LIGHT ? left : WORK_LIGHT)))
+		return false;
+	reply = attempt_reply(attempt);
+	if (frame->datagram->mail && reply.len > MAILED_READ_LEN)
+		return false;
+	respond(response, OP_STATUS_OK);
+	response->value = reply;
+	serve->read_replies_used += (uint32_t)(WORK_LIGHT - attempt->allowance.left) / READ_WORK_PER_BYTE + reply.len;
+	serve->read_replies_used = serve->read_replies_used < READ_REPLIES_SIZE ? serve->read_replies_used :
+	    READ_REPLIES_SIZE;
+	return true;
 }
 
 /* --- waiting ---------------------------------------------------------------------------------- */

@@ -1,8 +1,8 @@
 /*
  * command.h - runs delegated commands (proto/resp/delegate/delegate.h) as one step at the owner of their keys.
  *
- * How: an *attempt* opens a write set (store/write_set.h), and runs the commands through their ordinary parsers, writes
- *   and composers (attempt.h). Then it commits the set, or aborts and leaves nothing. Replicas and the log get the
+ * How: an *attempt* opens a write set (store/write_set.h), and runs the commands through their handlers
+ *   (commands.h). Then it commits the set, or aborts and leaves nothing. Replicas and the log get the
  *   resulting items as one group, never the commands.
  *   An everyday command on one collection takes a shorter way first (direct.h).
  * Waiting: if an attempt lacks memory (serve/room.h), or is heavy while others have the turn (serve/budget.h), it
@@ -36,6 +36,13 @@ struct command_turn {
 /* Runs a delegated request of a frame. Returns false if it must come again in a mail; the response is BUSY then. */
 bool command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct command_turn *turn, struct response *response) ON_WORKER;
+
+/*
+ * Answers a request with REQUEST_AS_READ at any worker. `item` is its key's and has no pages, or is NULL. Returns false
+ * if the owner must run it instead.
+ */
+bool command_read(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
+    const struct item *item, struct response *response) ON_WORKER;
 
 /* For owner_execute(), which command_run() calls: one attempt, and more if they may do better. */
 void command_execute(struct serve *serve, const struct now *now, const struct request *request,

@@ -2,12 +2,10 @@
 
 #include "base/mutation.h"
 #include "base/prefetch.h"
-#include "proto/flat.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "serve/level.h"
 #include "serve/notify/blocked.h"
-#include "serve/redis/pages/read.h"
 #include "serve/redis/run/run_handler.h"
 #include "store/page_items.h"
 #include "store/protection.h"
@@ -35,8 +33,8 @@ only_key(const struct resp_command *command, const struct resp_args *args)
 static bool
 is_everyday(const struct attempt *attempt)
 {
-	const struct resp_command *command = attempt->nested.parse.command;
-	const struct resp_args *args = &attempt->nested.parse.args;
+	const struct resp_command *command = attempt->commands->command;
+	const struct resp_args *args = &attempt->commands->args;
 	const struct view name = key_name(attempt->request->key);
 	const uint32_t key = only_key(command, args);
 
@@ -50,12 +48,12 @@ node_allows(const struct attempt *attempt)
 {
 	const struct serve *serve = attempt->serve;
 
-	if (serve->ring && (resp_handler_refusal(attempt->nested.parse.command, &serve->ring->snapshot) !=
-	    RESP_REPLY_COMPOSED || (attempt->request->op == OP_QUERY && serve_read_level(serve) == LEVEL_ALL)))
+	if (serve->ring && (resp_handler_refusal(attempt->commands->command, &serve->ring->snapshot) !=
+	    RESP_REPLY_COMPOSED || (attempt->request->op == OP_QUERY &&
+	    (serve_read_level(serve) == LEVEL_ALL || request_level(attempt->request) == LEVEL_ALL))))
 		return false;
-	if (attempt->request->op == OP_COMMAND && serve->keyspace.flags != 0)
-		return false;
-	return shard_room(serve->shard) >= serve->room_kept + ROOM_MIN;
+	return attempt->request->op == OP_QUERY ||
+	    (serve->keyspace.flags == 0 && shard_room(serve->shard) >= serve->room_kept + ROOM_MIN);
 }
 
 /* A binary search would wait for one cache miss after the other. The burst has asked for the first lines. */
@@ -87,6 +85,21 @@ keeps_encoding(const struct collection *collection, bool had_pages)
 	return !collection->paged && collection->value.len <= WORK_LIGHT;
 }
 
+/* Leaves the reply in the call. */
+static ON_WORKER void
+invoke(struct attempt *attempt, struct direct *direct, struct writer out)
+{
+	if (direct->found)
+		prefetch_rest(item_value(direct->found));
+	attempt->allowance.left = WORK_LIGHT - WORK_PER_REQUEST;
+	attempt->out = out;
+	attempt->out_start = out.at;
+	attempt->kept = 0;
+	handler_begin(&direct->call, attempt, attempt->commands->command->verb, key_database(attempt->request->key));
+	direct->call.direct = direct;
+	handler_invoke(&direct->call, &attempt->commands->args, attempt->delegation.resp3, &out);
+}
+
 bool
 direct_prepare(struct attempt *attempt, struct direct *direct)
 {
@@ -104,14 +117,7 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	if ((has_pages && !begin_pages(attempt, direct->found)) ||
 	    (direct->found && direct->found->value_len > FOUND_LEN_MAX))
 		return false;
-	if (direct->found)
-		prefetch_rest(item_value(direct->found));
-	attempt->allowance.left -= WORK_PER_REQUEST;
-	attempt->out = writer_of(attempt->out_start = attempt->reply, WORK_LIGHT);
-	attempt->kept = 0;
-	handler_begin(call, attempt, attempt->nested.parse.command->verb, key_database(request->key));
-	call->direct = direct;
-	handler_invoke(call, &attempt->nested.parse.args, attempt->delegation.resp3, &attempt->out);
+	invoke(attempt, direct, writer_of(attempt->reply, WORK_LIGHT));
 	CHECK(call->opened == call->last_opened);
 	if (call->opened && (collection = &call->opened->collection)->has_changed) {
 		collection_apply(collection);
@@ -243,30 +249,21 @@ direct_commit(struct attempt *attempt, const struct direct *direct)
 	return true;
 }
 
-/* --- fields of a large hash ------------------------------------------------------------------- */
+/* --- reading anywhere ------------------------------------------------------------------------- */
 
 bool
-direct_read_fields(struct attempt *attempt, struct response *response)
+direct_read(struct attempt *attempt, const struct item *item, struct writer out)
 {
-	const struct request *request = attempt->request;
-	struct serve *serve = attempt->serve;
-	const struct item *head;
+	struct direct direct;
 
-	if (!(request->flags & REQUEST_FLAT) ||
-	    (request->client_flags != FLAT_FIELD && request->client_flags != FLAT_FIELDS) ||
-	    (serve->ring && serve_read_level(serve) == LEVEL_ALL))
+	if (!attempt->is_single || !resp_reads_one_collection(attempt->commands->command) || !is_everyday(attempt) ||
+	    (item && item->value_len > FOUND_LEN_MAX))
 		return false;
-	head = shard_find(serve->shard, attempt->now, request->key, request->digest);
-	if (!head || !item_is_head(head))
-		return false;
-	attempt->allowance.left -= WORK_PER_REQUEST;
-	attempt->kept = 0;
-	attempt->flat = view_of(NULL, 0);
-	attempt->lacks_page = attempt->lacks_memory = attempt->needs_handler = false;
-	attempt->tally = (struct read_tally){ 0 };
-	storage_begin(&attempt->storage, serve, attempt->now, NULL);
-	read_other(&attempt->tally, attempt->now, request, head, response);
-	paged_read(attempt, request, response);
-	attempt->read_staged |= shard_is_staged(serve->shard, request->digest);
-	return response->status == OP_STATUS_OK && attempt->flat.data;
+	direct.found = (struct item *)(uintptr_t)item;
+	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);
+	invoke(attempt, &direct, out);
+	if (direct.call.error)
+		return attempt_reply_error(attempt, direct.call.error, &attempt->out) == OP_STATUS_OK;
+	attempt->out = direct.call.out;
+	return !call_has_failed(&direct.call) && !direct.call.out.failed;
 }

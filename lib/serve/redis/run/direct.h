@@ -21,13 +21,16 @@ struct direct {
 	struct call call;
 };
 
-/* Runs the attempt's single command within its allowance, and writes its reply. Returns false if it gives up. */
+/* Runs the attempt's single command within WORK_LIGHT, and writes its reply. Returns false if it gives up. */
 bool direct_prepare(struct attempt *attempt, struct direct *direct) ON_WORKER;
 /* Publishes or stages the result, and counts it. Returns false if it gives up. */
 bool direct_commit(struct attempt *attempt, const struct direct *direct) ON_WORKER;
 
-/* Instead of both: answers HGET or HMGET of a large hash, with a value in `flat`. Returns false if it gives up. */
-bool direct_read_fields(struct attempt *attempt, struct response *response) ON_WORKER;
+/*
+ * Instead of both, for a read whose key the caller has found, or missed: makes `out` the attempt's reply, and counts
+ * nothing. Any worker may call it for an item without pages. Returns false if it gives up.
+ */
+bool direct_read(struct attempt *attempt, const struct item *item, struct writer out) ON_WORKER;
 
 static inline void
 direct_undo(struct attempt *attempt)

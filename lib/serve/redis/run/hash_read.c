@@ -35,8 +35,9 @@ list_arguments(struct call *call, const struct request *request)
 }
 
 enum op_status
-hash_read_run(struct attempt *attempt, const struct request *request, struct writer *out)
+hash_read_respond(struct attempt *attempt, struct response *response)
 {
+	const struct request *request = attempt->request;
 	const struct resp_scan scan = { .cursor = request->handle, .count = (int64_t)request->delta,
 		.pattern = request->value, .has_pattern = true,
 		.no_values = flat_reader_of(request) == FLAT_HSCAN_NAMES };
@@ -49,16 +50,8 @@ hash_read_run(struct attempt *attempt, const struct request *request, struct wri
 	call.resp3 = flat_reads_resp3(request);
 	call.scan = &scan;
 	list_arguments(&call, request);
-	status = handler_call(&call, out);
+	status = handler_call(&call, &attempt->out);
 	attempt->tally = tally; /* the request has counted its key already */
-	return status;
-}
-
-enum op_status
-hash_read_respond(struct attempt *attempt, struct response *response)
-{
-	const enum op_status status = hash_read_run(attempt, attempt->request, &attempt->out);
-
 	response->value = attempt->flat = attempt_reply(attempt);
 	response->total_len = response->value.len;
 	response->client_flags = FLAT_REPLY_FLAGS;

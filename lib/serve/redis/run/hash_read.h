@@ -1,5 +1,5 @@
 /*
- * hash_read.h - answers a read of a hash by a handler, if the wanted fields do not fit into one flat value.
+ * hash_read.h - answers release 0.4.0's read of a hash by a handler, if the wanted fields exceed one flat value.
  *
  * Purpose: the reply may then have any length, and values with overflow pages. The connection only copies it
  *   (proto/flat.h).
@@ -11,8 +11,6 @@
 #include "serve/redis/run/attempt.h"
 
 /* For a request that paged_read() has left to a handler. Returns OK, or the reason to abort. */
-enum op_status hash_read_run(struct attempt *attempt, const struct request *request, struct writer *out) ON_WORKER;
-/* The same for the attempt's own request, whose response gets the beginning of the reply. */
 enum op_status hash_read_respond(struct attempt *attempt, struct response *response) ON_WORKER;
 
 #endif

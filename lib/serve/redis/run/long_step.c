@@ -5,7 +5,6 @@
 
 #include "base/long_text.h"
 #include "base/mutation.h"
-#include "proto/resp/delegate/single.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/step_board.h"
 #include "serve/redis/run/step_room.h"
@@ -109,10 +108,7 @@ purge_if_heap_grew(struct long_step *step)
 	arena_purge_own();
 }
 
-/*
- * The estimate misses cache misses and page faults, so the thread's CPU time counts if it is much higher. The margin
- * leaves the estimate enough work to tell what has caused a limit (limits.h).
- */
+/* The estimate misses cache misses and page faults, so the thread's CPU time counts if it is much higher. */
 static void
 check(struct allowance *allowance)
 {
@@ -124,10 +120,8 @@ check(struct allowance *allowance)
 	    bytes > step->paused_bytes + shard_budget(step->serve->shard) / SLICE_PART) {
 		const int64_t left = step->allowed + CLOCK_MARGIN_NS - (int64_t)step_thread_spent_ns(step->thread);
 
-		if (allowance->left > left) {
-			step->attempt->clock_work += allowance->left - left;
+		if (allowance->left > left)
 			allowance->left = left;
-		}
 		step->paused_bytes = bytes;
 		step->spent = step->allowed - allowance->left;
 		step_thread_pause(step->thread);
@@ -187,7 +181,6 @@ give_memory_back(struct long_step *step)
 {
 	step_thread_set_apart(step->thread, true);
 	attempt_release(step->attempt);
-	attempt_narrow_blocks(step->attempt);
 	arena_purge_own();
 	step_thread_set_apart(step->thread, false);
 }
@@ -206,8 +199,7 @@ run_job(void *context)
 	attempt->memory = (struct step_memory){ .left = bytes };
 	step->purged_heap = 0;
 	step->status = attempt_reserve(attempt, bytes) ? run_tries(step) : OP_STATUS_OUT_OF_MEMORY;
-	if (bytes - attempt->memory.left > KEPT_MEMORY_MAX || attempt->lacks_memory ||
-	    attempt->blocks.region_size > LONG_REPLY_LEN_MAX)
+	if (bytes - attempt->memory.left > KEPT_MEMORY_MAX || attempt->lacks_memory)
 		give_memory_back(step);
 }
 
@@ -333,10 +325,7 @@ start_running(struct long_step *step, const struct now *now)
 	hold_begin(&step->hold, serve->shard, now, serve->steps.slot);
 	step->hold.mutation = serve->config.mutation;
 	attempt->began_ns = now->mono_ns;
-	attempt->now = &step->now;
-	attempt->request = &step->request;
-	attempt->delegation = delegation_of(&step->request);
-	attempt->is_single = resp_read_single(&attempt->nested.parse, &step->request, &attempt->delegation);
+	attempt_take(attempt, &step->now, &step->request, true);
 	attempt->has_more_memory = !step->has_memory;
 	write_set_make_long(attempt->writes);
 	attempt->read_staged = false;

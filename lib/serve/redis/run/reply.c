@@ -4,6 +4,7 @@
 #include "proto/resp/writing.h"
 #include "serve/decimal.h"
 #include "serve/floats.h"
+#include "serve/redis/pages/string.h"
 #include "serve/redis/run/attempt.h"
 
 enum {
@@ -39,6 +40,27 @@ reply_ok(struct call *call)
 }
 
 void
+reply_status(struct call *call, const char *text)
+{
+	if (!admit(call, 0))
+		return;
+	writer_u8(&call->out, '+');
+	writer_text(&call->out, text);
+	writer_text(&call->out, "\r\n");
+}
+
+void
+reply_insert(struct call *call, uint8_t *at, struct view bytes)
+{
+	const size_t len = (size_t)(call->out.at - at);
+
+	if (!admit(call, (uint32_t)len / 8) || !writer_take(&call->out, bytes.len))
+		return;
+	memmove(at + bytes.len, at, len);
+	memcpy(at, bytes.data, bytes.len);
+}
+
+void
 reply_integer(struct call *call, int64_t number)
 {
 	put_head(call, ':', number);
@@ -67,6 +89,21 @@ reply_bulk(struct call *call, struct view bytes)
 {
 	if (admit(call, bytes.len))
 		resp_write_bulk(&call->out, bytes);
+}
+
+void
+reply_string(struct call *call, const struct string *string, uint32_t from, uint32_t len)
+{
+	uint8_t *to;
+
+	if (string->flat) {
+		reply_bulk(call, view_of(string->flat + from, len));
+		return;
+	}
+	put_head(call, '$', len);
+	if ((to = writer_take(&call->out, len)) != NULL)
+		string_read(string, from, len, to);
+	writer_text(&call->out, "\r\n");
 }
 
 void
@@ -176,7 +213,7 @@ reply_element(struct call *call, const struct element *element, enum reply_form 
 
 /* --- ranges ----------------------------------------------------------------------------------- */
 
-/* Whether the step is this command alone, and changes nothing. An OP_GET is a read of a hash (hash_read.h). */
+/* Whether the step is this command alone, and changes nothing. For an OP_GET see hash_read.h. */
 static bool
 may_have_parts(const struct call *call)
 {
@@ -209,12 +246,10 @@ reply_leave_to_parts(struct call *call, const struct long_range *range)
 
 	if (!may_have_parts(call))
 		return false;
-	if (call->direct) { /* only an attempt has parts */
+	if (call->direct) /* only an attempt has parts */
 		workspace_fail(&call->space, FAULT_CALLER);
-	} else if (!long_reply_begin_range(attempt, range)) {
-		call->status = OP_STATUS_BUSY_LONG_REPLIES;
-		workspace_fail(&call->space, FAULT_CALLER);
-	}
+	else if (!long_reply_begin_range(attempt, range))
+		call_abort(call, OP_STATUS_BUSY_LONG_REPLIES);
 	return true;
 }
 
@@ -335,14 +370,35 @@ reply_fields(struct call *call, struct collection *hash, const struct view *name
 	}
 }
 
-void
-reply_all_fields(struct call *call, struct paged *hash, enum reply_form form)
+static void
+put_flat_fields(struct call *call, struct view rest, enum reply_form form)
 {
+	struct view name, value;
+
+	if (form == FORM_FLAT && hash_is_canonical(rest)) { /* the fields are stored as bulk strings */
+		if (admit(call, rest.len))
+			writer_bytes(&call->out, rest.data, rest.len);
+		return;
+	}
+	while (!call_has_failed(call) && hash_next(&rest, &name, &value))
+		put_field(call, &(struct element){ .member = name }, &(struct element){ .member = value }, form);
+}
+
+void
+reply_all_fields(struct call *call, const struct collection *collection, enum reply_form form)
+{
+	struct paged *hash = collection->paged;
+	const struct ranks all = { 0, collection->count };
 	struct paged_element field;
 	struct paged_walk walk;
 	uint32_t count = 0;
 
-	if (leave_to_parts(call, hash, (struct ranks){ 0, paged_count(hash) }, false, form))
+	if (!hash) {
+		put_flat_fields(call, collection->value, form);
+		return;
+	}
+	leave_to_attempt(call, all);
+	if (is_long_range(call, hash, all) && leave_to_parts(call, hash, all, false, form))
 		return;
 	for (paged_walk(&walk, hash, 0); paged_next(&walk, false, &field); count++) {
 		const struct element name = paged_member(&field), value = paged_content(TYPE_HASH, &field);

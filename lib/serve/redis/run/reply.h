@@ -12,8 +12,11 @@
 struct long_range;
 
 void reply_ok(struct call *call);
+void reply_status(struct call *call, const char *text);
 void reply_integer(struct call *call, int64_t number);
 void reply_bulk(struct call *call, struct view bytes);
+/* A range within a string, as a bulk. */
+void reply_string(struct call *call, const struct string *string, uint32_t from, uint32_t len) ON_WORKER;
 /* A list's element or a field's value, which may have overflow pages. */
 void reply_content(struct call *call, const struct element *content);
 void reply_score(struct call *call, double score);
@@ -28,6 +31,8 @@ void reply_null_array(struct call *call);
 void reply_array(struct call *call, int64_t count);
 void reply_set(struct call *call, int64_t count);
 void reply_map(struct call *call, int64_t count);
+/* For a head whose count was not known: puts its bytes at an earlier place of call->out. */
+void reply_insert(struct call *call, uint8_t *at, struct view bytes);
 
 /* How the elements of a collection are written. */
 enum reply_form {
@@ -69,8 +74,8 @@ void reply_range(struct call *call, struct collection_iterator range, enum reply
 /* The fields of a hash with these names, without the head of an array. A missing one is a null. */
 void reply_fields(struct call *call, struct collection *hash, const struct view *names, uint32_t count,
     enum reply_form form) ON_WORKER;
-/* Likewise all fields of a hash with pages. */
-void reply_all_fields(struct call *call, struct paged *hash, enum reply_form form) ON_WORKER;
+/* Likewise all fields of a hash that has not changed. */
+void reply_all_fields(struct call *call, const struct collection *collection, enum reply_form form) ON_WORKER;
 /* All members, as a set. */
 void reply_members(struct call *call, struct collection *set) ON_WORKER;
 void reply_last_entries(struct call *call, struct xstream *stream, struct ranks ranks, bool backwards) ON_WORKER;

@@ -1,20 +1,16 @@
 #include "serve/redis/run/run_handler.h"
 
 #include "proto/resp/delegate/single.h"
-#include "proto/resp/refusal.h"
 #include "serve/redis/run/limits.h"
 
 enum { WORK_PER_ARGUMENT = 8 };
 
 static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
 #define RESP_COMMAND(...)
-#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, handler, ...) \
+#define RESP_BOTH(verb, name, arity, flags, first, last, step, group, since, parser, composer, handler, ...) \
 	[RESP_##verb] = handle_##handler,
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
-	[RESP_HGET] = handle_hash_field, [RESP_HEXISTS] = handle_hash_field, [RESP_HSTRLEN] = handle_hash_field,
-	[RESP_HMGET] = handle_hmget, [RESP_HSCAN] = handle_hscan,
-	[RESP_HGETALL] = handle_hash_listing, [RESP_HKEYS] = handle_hash_listing, [RESP_HVALS] = handle_hash_listing,
 };
 
 static void
@@ -25,8 +21,9 @@ list_arguments(struct call *call, const struct resp_args *args)
 
 	call->parsed = args;
 	call->count = args->count;
-	call->args = args->at;
-	if (args->count == args->held || !workspace_charge(&call->space, (uint64_t)args->count * WORK_PER_ARGUMENT))
+	call->args = args->count > args->held && args->is_inline ? args->all : args->at;
+	if (args->count == args->held || args->is_inline ||
+	    !workspace_charge(&call->space, (uint64_t)args->count * WORK_PER_ARGUMENT))
 		return;
 	call->args = all = workspace_take(&call->space, args->count, sizeof *all);
 	walk = resp_walk_from(args, 0);
@@ -54,11 +51,11 @@ execute(struct call *call)
 	attempt->reads_to_write = is_write && resp_has_one_key(command);
 	attempt->only_reads = command->flags & RESP_FLAG_READ;
 	handlers[call->verb](call);
-	if (!call->out.failed)
+	if (call->opened && !call->out.failed)
 		call_store(call);
 	attempt->acts_on_misses = acted_on_misses;
 	attempt->reads_to_write = false;
-	if (is_write) /* its look-ups are neither hits nor misses */
+	if (is_write && !command->ask) /* its look-ups are neither hits nor misses */
 		attempt->tally = tally;
 }
 
@@ -94,7 +91,7 @@ is_at_limit(const struct call *call)
 static enum op_status
 finish(struct call *call, struct writer *out)
 {
-	const char *error = describe_fault(call);
+	const char *error = call_has_failed(call) ? describe_fault(call) : NULL;
 
 	CHECK(call->space.fault != FAULT_WORK || call->attempt->allowance.left < 0);
 	if (call->status != OP_STATUS_OK)
@@ -108,18 +105,10 @@ finish(struct call *call, struct writer *out)
 	if (call->space.fault == FAULT_WORK || call->attempt->lacks_memory ||
 	    (is_at_limit(call) && limits_end_at_command(call->attempt)))
 		return OP_STATUS_OVER_LIMIT;
-	if (error) {
-		if (resp_limit_of(error) != 0)
-			call->attempt->met_limit = resp_limit_of(error);
-		writer_text(out, error);
-		writer_text(out, "\r\n");
-	} else {
-		*out = call->out;
-	}
-	if (!out->failed)
-		return OP_STATUS_OK;
-	call->attempt->limit = STEP_LIMIT_REPLY;
-	return OP_STATUS_OVER_LIMIT;
+	if (error)
+		return attempt_reply_error(call->attempt, error, out);
+	*out = call->out;
+	return attempt_end_reply(call->attempt, out);
 }
 
 void
@@ -152,12 +141,13 @@ handler_invoke(struct call *call, const struct resp_args *args, bool resp3, cons
 }
 
 enum op_status
-handler_run(struct attempt *attempt, const struct resp_parse *parsed, uint8_t database, bool resp3, struct writer *out)
+handler_run(struct attempt *attempt, const struct resp_command *command, const struct resp_args *args,
+    struct writer *out)
 {
 	struct call call;
 
-	handler_begin(&call, attempt, parsed->command->verb, database);
-	call.resp3 = resp3;
-	list_arguments(&call, &parsed->args);
+	handler_begin(&call, attempt, command->verb, attempt->client.database);
+	call.resp3 = attempt->client.resp3;
+	list_arguments(&call, args);
 	return handler_call(&call, out);
 }

@@ -9,8 +9,8 @@
 #include "serve/redis/run/attempt.h"
 #include "serve/redis/run/call.h"
 
-/* Runs the command that was parsed, and writes its reply. Returns OK, or the reason to abort. */
-enum op_status handler_run(struct attempt *attempt, const struct resp_parse *parsed, uint8_t database, bool resp3,
+/* Runs a command for the attempt's client, and writes its reply. Returns OK, or the reason to abort. */
+enum op_status handler_run(struct attempt *attempt, const struct resp_command *command, const struct resp_args *args,
     struct writer *out) ON_WORKER;
 /* The same in two steps, for a command that has no text. The caller sets the arguments between them. */
 void handler_begin(struct call *call, struct attempt *attempt, enum resp_verb verb, uint8_t database);

@@ -1,16 +1,19 @@
 #include "serve/redis/run/run_script.h"
 
-#include "script/script.h"
+#include "proto/resp/script_text.h"
+#include "serve/redis/run/commands.h"
 #include "serve/redis/run/step_board.h"
 
 struct script_host {
 	struct attempt *attempt;
 	enum op_status status; /* of the command that has ended the script */
+	struct view text;      /* as the request has it, or without data */
+	char own[SCRIPT_OWN_SIZE];
 };
 
 /* The reply and the workspace grow at the same time, so half of the memory that is left is set aside for the reply. */
 static ON_WORKER enum op_status
-execute_with_reply(struct attempt *attempt, struct view *reply)
+execute_with_reply(struct attempt *attempt, struct script_call *call)
 {
 	struct step_memory *memory = &attempt->memory;
 	const uint64_t aside = memory->left / 2;
@@ -19,10 +22,10 @@ execute_with_reply(struct attempt *attempt, struct view *reply)
 	enum op_status status;
 
 	memory->left -= aside;
-	status = attempt_execute(attempt, &attempt->calls, &out);
+	status = commands_call(attempt, call, &out);
 	memory->left += aside;
-	*reply = view_of(room, (uint32_t)(out.at - room));
-	CHECK(step_memory_raise(memory, &memory->reply, reply->len));
+	call->reply = view_of(room, (uint32_t)(out.at - room));
+	CHECK(step_memory_raise(memory, &memory->reply, call->reply.len));
 	if (attempt->limit == STEP_LIMIT_REPLY && out.failed) {
 		attempt->limit = STEP_LIMIT_MEMORY;
 		attempt->lacks_memory = true;
@@ -35,34 +38,36 @@ execute_call(void *context, struct script_call *call)
 {
 	struct script_host *host = context;
 	struct attempt *attempt = host->attempt;
-	const struct request *delegated = attempt->request;
-	const struct resp_call_rules rules = { .resp3 = call->resp3, .read_only = call->read_only,
-		.all_keys = serve_has_all_keys(attempt->serve),
-		.slot = attempt->delegation.key_count > 0 ? delegated->slot : SLOT_COUNT };
 
 	allowance_set_apart(&attempt->allowance, false);
-	resp_nested_call(&attempt->calls, call->text, &rules);
-	attempt->acts_on_misses = delegated->op == OP_COMMAND && !call->read_only;
-	host->status = attempt->allowance.left < 0 ? OP_STATUS_OVER_LIMIT : execute_with_reply(attempt, &call->reply);
+	attempt->acts_on_misses = attempt->request->op == OP_COMMAND && !call->read_only;
+	host->status = attempt->allowance.left < 0 ? OP_STATUS_OVER_LIMIT : execute_with_reply(attempt, call);
 	attempt->acts_on_misses = false;
 	allowance_set_apart(&attempt->allowance, true);
 	return host->status == OP_STATUS_OK;
 }
 
 static bool
-permits_call(void *context, struct view text)
+permits_call(void *context, const struct resp_command *command, const struct resp_args *args)
 {
-	return resp_nested_permits(&((struct script_host *)context)->attempt->calls, text);
+	return commands_permit(((struct script_host *)context)->attempt, command, args);
 }
 
 /* No handler has the workspace while a script is compiled. */
-static struct view
-fetch_text(void *context, struct view digest)
+static enum resp_reply_code
+fetch_text(void *context, struct view digest, struct view *text)
 {
-	const struct attempt *attempt = ((struct script_host *)context)->attempt;
+	struct script_host *host = context;
+	const struct stream_facts *facts = &host->attempt->serve->facts.facts;
 
-	CHECK(attempt->kept == 0);
-	return resp_script_text(&attempt->serve->facts.facts, digest, attempt->workspace);
+	CHECK(host->attempt->kept == 0);
+	*text = host->text.data ? host->text : resp_script_text(facts, digest, host->attempt->workspace);
+	if (!text->data)
+		return RESP_REPLY_NO_SCRIPT;
+	if (!facts->scripts_off)
+		return RESP_REPLY_COMPOSED;
+	*text = view_of(host->own, script_own_text(*text, host->own));
+	return text->len > 0 ? RESP_REPLY_COMPOSED : RESP_REPLY_SCRIPTS_OFF;
 }
 
 /* In a long step, Lua's own code runs beside the worker. */
@@ -82,27 +87,35 @@ run_apart(struct attempt *attempt, const struct script_run *run)
 }
 
 enum op_status
-run_script(struct attempt *attempt)
+run_script(struct attempt *attempt, const struct resp_command *command, const struct resp_args *args)
 {
 	const struct serve_config *config = &attempt->serve->config;
-	const struct resp_parse *parsed = &attempt->nested.parse;
-	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
-	struct script_run run = { .resp3 = parsed->state->shown & RESP_SHOWN_3,
-		.clustered = config->ring && !mapping_has_one_slot(),
+	const struct stream_facts *facts = &attempt->serve->facts.facts;
+	const struct step_client client = attempt->client; /* the script's SELECT is only for itself */
+	struct script_host host;
+	struct script_run run = { .resp3 = client.resp3, .clustered = config->ring && !mapping_has_one_slot(),
 		.timed = config->times_scripts, .allowance = &attempt->allowance, .memory = &attempt->memory,
 		.reply = &attempt->out, .execute = execute_call, .permits = permits_call, .fetch_text = fetch_text,
 		.context = &host };
+	const enum resp_reply_code refusal = resp_eval_read(facts, command, args, &run.eval);
 	enum step_limit limit;
 
+	if (refusal != RESP_REPLY_COMPOSED)
+		return attempt_reply_error(attempt, resp_reply_text(refusal), &attempt->out);
 	if (!attempt->vm && !(attempt->vm = script_create()))
 		return OP_STATUS_OUT_OF_MEMORY;
-	resp_eval_read(&attempt->serve->facts.facts, parsed->command, &parsed->args, &run.eval);
+	host.attempt = attempt;
+	host.status = OP_STATUS_OK;
+	host.text = run.eval.lacks_text ? view_of(NULL, 0) : run.eval.text;
+	if (facts->scripts_off) { /* Lua never sees the client's text */
+		run.eval.lacks_text = true;
+		run.eval.text.len = 0;
+	}
 	run.seed = attempt_draw_seed(attempt);
-	resp_nested_open_script(&attempt->calls, &attempt->nested);
 	attempt->is_in_script = true;
 	limit = attempt->hold ? run_apart(attempt, &run) : script_run(attempt->vm, &run);
 	attempt->is_in_script = false;
-	resp_nested_close(&attempt->calls);
+	attempt->client = client;
 	attempt->scripts += !run.eval.only_compiles;
 	if (host.status != OP_STATUS_OK && limit != STEP_LIMIT_KILLED)
 		return host.status;

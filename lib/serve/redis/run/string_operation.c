@@ -38,8 +38,6 @@ open_item(struct workspace *space, struct view key, const struct item *item)
 	return string_of_head(space, &head);
 }
 
-/* --- writing ---------------------------------------------------------------------------------- */
-
 static ON_WORKER void
 store_head(struct attempt *attempt, struct request set, const struct string *string, struct response *response)
 {
@@ -170,55 +168,4 @@ string_operation_write(struct attempt *attempt, const struct request *request, s
 	else
 		write_beside(attempt, &string, *request, old, response);
 	return true;
-}
-
-/* --- reading ---------------------------------------------------------------------------------- */
-
-void
-string_operation_read(struct attempt *attempt, const struct request *request, struct response *response)
-{
-	struct workspace space = attempt_workspace(attempt);
-	const struct tree_head head = storage_head(&space, request->key, response->value);
-	const struct string string = string_of_head(&space, &head);
-	const struct byte_range range = request_bytes(request, string.len);
-
-	if (!attempt_is_sound(attempt, &space, response))
-		return;
-	CHECK(attempt->span_count < FRAME_OPS_MAX);
-	attempt->spans[attempt->span_count] = (struct string_span){ head, range };
-	response->number = attempt->span_count++;
-	response->value.len = 0;
-	response->total_len = string.len;
-	response->offset = range.len;
-}
-
-uint64_t
-string_gaps_len(const struct attempt *attempt, const struct resp_nested *nested)
-{
-	uint64_t len = 0;
-
-	for (uint32_t i = 0; i < nested->gaps.count; i++)
-		len += attempt->spans[nested->gaps.all[i].number].range.len;
-	return len;
-}
-
-bool
-string_fill_gaps(struct attempt *attempt, struct resp_nested *nested, uint8_t *to)
-{
-	struct workspace space = attempt_workspace(attempt);
-	struct response unused;
-	uint32_t at = 0;
-
-	for (const struct resp_gap *gap = nested->gaps.all; gap < nested->gaps.all + nested->gaps.count; gap++) {
-		const struct string_span *span = &attempt->spans[gap->number];
-		const struct string string = string_of_head(&space, &span->head);
-
-		outq_read(&nested->out, at, to, gap->at - at);
-		to += gap->at - at;
-		at = gap->at;
-		string_read(&string, span->range.from, span->range.len, to);
-		to += span->range.len;
-	}
-	outq_read(&nested->out, at, to, nested->out.len - at);
-	return attempt_is_sound(attempt, &space, &unused);
 }

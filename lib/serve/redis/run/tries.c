@@ -20,7 +20,6 @@ tries_begin(struct attempt *attempt, int64_t allowed)
 	const uint32_t keys = attempt->delegation.key_count, len = attempt->delegation.commands.len;
 
 	attempt->limit = STEP_WITHIN_LIMITS;
-	attempt->data_lead = 0;
 	attempt->work = 0;
 	attempt->awaits_pages = false;
 	attempt->is_long = attempt->stays_flat = attempt->lacks_memory = attempt->lacks_page = false;
@@ -89,7 +88,7 @@ tries_go_on(struct attempt *attempt, enum op_status status, int64_t allowed)
 		attempt->is_long = true;
 	else if (limit == STEP_WITHIN_LIMITS && attempt->storage.source.has_created && !attempt->stays_flat)
 		attempt->stays_flat = true; /* a flat value takes less work, and one key */
-	else if (limit != STEP_LIMIT_REPLY || !attempt->hold || !attempt_widen_blocks(attempt))
+	else
 		return false;
 	attempt->work += attempt_spent(attempt, allowed);
 	attempt->allowance.left = allowed;

@@ -1,4 +1,4 @@
-/* hash_read.c - the reads of a hash whose results exceed one value (serve/redis/run/hash_read.h). scan.c has HSCAN. */
+/* hash_read.c - the commands that read fields of a hash. scan.c has HSCAN. */
 #include "serve/redis/run/reply.h"
 
 /* HGET, HEXISTS, HSTRLEN key field */
@@ -33,7 +33,6 @@ handle_hash_listing(struct call *call)
 	const struct collection *hash = call_open(call, 1, TYPE_HASH);
 
 	(call->verb == RESP_HGETALL ? reply_map : reply_array)(call, hash->count);
-	if (hash->paged)
-		reply_all_fields(call, hash->paged,
-		    call->verb == RESP_HGETALL ? FORM_FLAT : call->verb == RESP_HKEYS ? FORM_MEMBERS : FORM_VALUES);
+	reply_all_fields(call, hash,
+	    call->verb == RESP_HGETALL ? FORM_FLAT : call->verb == RESP_HKEYS ? FORM_MEMBERS : FORM_VALUES);
 }

@@ -1,4 +1,4 @@
-/* key.c - COPY, MOVE and RENAMENX, which take values of any type. */
+/* key.c - COPY, MOVE, RENAME and RENAMENX, which take values of any type. */
 #include "collection/flatten.h"
 #include "collection/paged_bulk.h"
 #include "collection/xstream.h"
@@ -86,17 +86,21 @@ handle_move(struct call *call)
 }
 
 void
-handle_renamenx(struct call *call)
+handle_rename(struct call *call)
 {
+	const bool replaces = call->verb == RESP_RENAME;
 	const struct found source = call_find(call, 1);
 	bool is_stored;
 
 	if (!source.exists)
 		call_refuse(call, RESP_REPLY_NO_SUCH_KEY);
 	/* Earlier releases need one writer for pages in another slot, so a copy is better while it is cheap. */
-	is_stored = store_copy(call, &source, call->database, false,
+	is_stored = !view_equal(call->args[1], call->args[2]) && store_copy(call, &source, call->database, replaces,
 	    slot_of_key(call->args[1]) == slot_of_key(call->args[2]) || !flatten_fits(source.type, &source.head));
 	if (is_stored)
 		call_write(call, 1, (struct request){ .op = OP_DELETE });
-	reply_integer(call, is_stored);
+	if (replaces)
+		reply_ok(call);
+	else
+		reply_integer(call, is_stored);
 }

@@ -13,7 +13,7 @@ handle_remove(struct call *call)
 	reply_integer(call, removed);
 }
 
-/* LLEN, SCARD, ZCARD key */
+/* HLEN, LLEN, SCARD, ZCARD key */
 void
 handle_cardinality(struct call *call)
 {

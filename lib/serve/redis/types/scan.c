@@ -55,18 +55,13 @@ reply_cursor(struct call *call, uint64_t number)
 	reply_bulk(call, view_of(cursor, decimal_compose(number, cursor)));
 }
 
-/* Only if its fields exceed one value (serve/redis/run/hash_read.h). */
-void
-handle_hscan(struct call *call)
+static ON_WORKER void
+reply_found_fields(struct call *call, struct collection *hash, struct matches found, enum reply_form form)
 {
-	const enum reply_form form = call->scan->no_values ? FORM_MEMBERS : FORM_FLAT;
-	struct collection *hash = call_open(call, 1, TYPE_HASH);
-	const struct matches found = find_matches(call, hash, call->scan);
 	struct view *names = workspace_take(&call->space, found.count, sizeof *names);
 
 	for (uint32_t i = 0; names && i < found.count; i++)
 		names[i] = found.elements[i].member;
-	reply_cursor(call, found.cursor);
 	reply_elements_head(call, found.count, form);
 	reply_fields(call, hash, names, found.count, form);
 }
@@ -76,18 +71,24 @@ void
 handle_scan(struct call *call)
 {
 	const bool has_scores = type_has(call->type, TRAIT_SCORES);
-	struct resp_scan scan;
-	enum resp_reply_code refusal = resp_scan_options(call->parsed, 2, &scan);
+	struct resp_scan scan = call->scan ? *call->scan : (struct resp_scan){ 0 };
+	enum resp_reply_code refusal = call->scan ? RESP_REPLY_COMPOSED : resp_scan_options(call->parsed, 2, &scan);
 	struct collection *collection;
 	struct matches found;
 
 	if (refusal == RESP_REPLY_BAD_CURSOR)
 		call_refuse(call, refusal);
 	collection = call_open(call, 1, call->type);
-	if (collection->count > 0 && (refusal != RESP_REPLY_COMPOSED || scan.no_values))
-		call_refuse(call, scan.no_values ? RESP_REPLY_SYNTAX : refusal);
+	if (scan.no_values && call->type != TYPE_HASH)
+		refusal = RESP_REPLY_SYNTAX;
+	if (collection->count > 0 && refusal != RESP_REPLY_COMPOSED)
+		call_refuse(call, refusal);
 	found = find_matches(call, collection, &scan);
 	reply_cursor(call, found.cursor);
+	if (call->type == TYPE_HASH) {
+		reply_found_fields(call, collection, found, scan.no_values ? FORM_MEMBERS : FORM_FLAT);
+		return;
+	}
 	reply_elements_head(call, found.count, has_scores ? FORM_FLAT : FORM_MEMBERS);
 	for (uint32_t i = 0; i < found.count && !call_has_failed(call); i++) {
 		reply_bulk(call, found.elements[i].member);
