@@ -41,6 +41,14 @@ hash_next(struct view *rest, struct view *name, struct view *value)
 	return take_string(rest, name) && take_string(rest, value);
 }
 
+bool
+hash_has_field(struct view value)
+{
+	struct view string;
+
+	return take_string(&value, &string) && take_string(&value, &string);
+}
+
 /* --- scanning --------------------------------------------------------------------------------- */
 
 /*
@@ -88,18 +96,29 @@ hash_count(struct view hash)
 	return count;
 }
 
-bool
-hash_is_canonical(struct view hash)
+/* As pass_string(), but only for a canonical one. */
+static inline __attribute__((always_inline)) bool
+pass_canonical(const uint8_t **at, const uint8_t *end, struct stride *last)
 {
 	const uint16_t line_end = load_le16("\r\n");
-	struct view string;
+	const uint8_t *start = *at;
+	uint32_t len;
+
+	return pass_string(at, end, last, &len) && load_le16(*at - 2) == line_end &&
+	    load_le16(*at - len - 4) == line_end && (start[1] != '0' || start[2] == '\r');
+}
+
+uint32_t
+hash_count_canonical(struct view hash)
+{
+	const uint8_t *at = hash.data, *end = view_after(hash, hash.len).data;
+	struct stride names = FIRST_STRIDE, values = FIRST_STRIDE;
 	uint32_t count = 0;
 
-	for (const uint8_t *at = hash.data; take_string(&hash, &string); at = hash.data, count++)
-		if (load_le16(string.data - 2) != line_end || load_le16(hash.data - 2) != line_end ||
-		    (at[1] == '0' && at[2] != '\r'))
-			return false;
-	return hash.len == 0 && count % 2 == 0;
+	for (; at != end; count++)
+		if (!pass_canonical(&at, end, &names) || !pass_canonical(&at, end, &values))
+			return 0;
+	return count;
 }
 
 /* Names of one length mostly differ at their ends. */

@@ -24,18 +24,16 @@ bool hash_next_string(struct view *rest, struct view *string);
 /* The same for a field. */
 bool hash_next(struct view *rest, struct view *name, struct view *value);
 uint32_t hash_count(struct view hash);
-
 /* Whether a value begins with a field, as every stored hash does. */
+bool hash_has_field(struct view value);
+/* The count, if all bytes are fields exactly as hash_put_string() writes them, or else 0. A reply may copy those. */
+uint32_t hash_count_canonical(struct view hash);
+
 static inline bool
-hash_has_field(struct view value)
+hash_is_canonical(struct view hash)
 {
-	struct view name, content;
-
-	return hash_next(&value, &name, &content);
+	return hash.len == 0 || hash_count_canonical(hash) > 0;
 }
-
-/* Whether all bytes are fields, exactly as hash_put_string() writes them. Then a reply may copy them. */
-bool hash_is_canonical(struct view hash);
 
 /* Where a field stands. Of a missing one, `from` and `to` are the end of the last field. */
 struct hash_spot {

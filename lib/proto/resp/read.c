@@ -307,16 +307,32 @@ hold_short_bulks(struct view bytes, uint32_t at, struct resp_args *args)
 	return (uint32_t)(next - bytes.data);
 }
 
-enum resp_found
-resp_read(struct view bytes, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole)
+/* Reads a whole command of up to nine such arguments. Returns false for anything else. */
+static inline bool
+read_short(struct view bytes, struct resp_args *args)
 {
-	struct resp_mark none = { 0, 0 };
+	const uint8_t *next = bytes.data + 4, *const end = bytes.data + bytes.len;
+	size_t count, len;
 
-	return resp_read_on(bytes, RESP_FROM_TEXT, words, args, hole, &none);
+	if (bytes.len < 4 + SHORT_HEAD_LEN_MAX || bytes.data[0] != '*' || bytes.data[2] != '\r' ||
+	    (count = bytes.data[1] - (size_t)'0') - 1 > 8)
+		return false;
+	for (struct view *held = args->at; held < args->at + count; held++) {
+		if (end - next < SHORT_HEAD_LEN_MAX || next[0] != '$' || !(next = read_short_length(next, &len)) ||
+		    (size_t)(end - next) < len + 2)
+			return false;
+		*held = view_of(next, (uint32_t)len);
+		next += len + 2;
+	}
+	args->text = view_of(bytes.data, (uint32_t)(next - bytes.data));
+	args->count = args->held = (uint32_t)count;
+	args->longest = 0;
+	args->quoted = args->is_inline = false;
+	return true;
 }
 
-enum resp_found
-resp_read_on(struct view bytes, enum resp_source source, struct resp_piece *words, struct resp_args *args,
+static enum resp_found __attribute__((noinline))
+read_any(struct view bytes, enum resp_source source, struct resp_piece *words, struct resp_args *args,
     struct resp_hole *hole, struct resp_mark *mark)
 {
 	enum resp_found found;
@@ -360,6 +376,20 @@ resp_read_on(struct view bytes, enum resp_source source, struct resp_piece *word
 	}
 	args->text.len = at;
 	return RESP_WHOLE;
+}
+
+enum resp_found
+resp_read(struct view bytes, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole)
+{
+	return read_short(bytes, args) ? RESP_WHOLE :
+	    read_any(bytes, RESP_FROM_TEXT, words, args, hole, &(struct resp_mark){ 0, 0 });
+}
+
+enum resp_found
+resp_read_on(struct view bytes, enum resp_source source, struct resp_piece *words, struct resp_args *args,
+    struct resp_hole *hole, struct resp_mark *mark)
+{
+	return read_short(bytes, args) ? RESP_WHOLE : read_any(bytes, source, words, args, hole, mark);
 }
 
 struct resp_walk

@@ -41,7 +41,8 @@ resp_delegate_handled(struct resp_parse *p)
 	} else if (p->args.text.len > LONG_TEXT_MAX) {
 		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
 	} else if (resp_single_admit(p, is_inline ? resp_single_len(&p->args) : 0)) {
-		return resp_delegate_single(p, &survey, resp_any_key(p->command, &p->args),
+		return resp_delegate_single(p, &survey,
+		    resp_has_one_key(p->command) ? p->args.at[1] : resp_any_key(p->command, &p->args),
 		    is_inline ? rewrite_inline(p) : p->args.text);
 	}
 	return NULL;

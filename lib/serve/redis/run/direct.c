@@ -254,10 +254,11 @@ direct_commit(struct attempt *attempt, const struct direct *direct)
 bool
 direct_read(struct attempt *attempt, const struct item *item, struct writer out)
 {
+	const struct resp_args *args = &attempt->commands->args;
 	struct direct direct;
 
-	if (!attempt->is_single || !resp_reads_one_collection(attempt->commands->command) || !is_everyday(attempt) ||
-	    (item && item->value_len > FOUND_LEN_MAX))
+	if (!attempt->is_single || !resp_reads_one_collection(attempt->commands->command) ||
+	    args->count > args->held || (item && item->value_len > FOUND_LEN_MAX))
 		return false;
 	direct.found = (struct item *)(uintptr_t)item;
 	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);

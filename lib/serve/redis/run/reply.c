@@ -371,16 +371,21 @@ reply_fields(struct call *call, struct collection *hash, const struct view *name
 }
 
 static void
+put_fields_head(struct call *call, uint32_t count, enum reply_form form)
+{
+	(form == FORM_FLAT ? reply_map : reply_array)(call, count);
+}
+
+static void
 put_flat_fields(struct call *call, struct view rest, enum reply_form form)
 {
+	const uint32_t count = form == FORM_FLAT ? hash_count_canonical(rest) : 0;
 	struct view name, value;
 
-	if (form == FORM_FLAT && hash_is_canonical(rest)) { /* the fields are stored as bulk strings */
-		if (admit(call, rest.len))
-			writer_bytes(&call->out, rest.data, rest.len);
-		return;
-	}
-	while (!call_has_failed(call) && hash_next(&rest, &name, &value))
+	put_fields_head(call, count > 0 ? count : hash_count(rest), form);
+	if (count > 0 && admit(call, rest.len)) /* the fields are stored as bulk strings */
+		writer_bytes(&call->out, rest.data, rest.len);
+	while (count == 0 && !call_has_failed(call) && hash_next(&rest, &name, &value))
 		put_field(call, &(struct element){ .member = name }, &(struct element){ .member = value }, form);
 }
 
@@ -388,7 +393,7 @@ void
 reply_all_fields(struct call *call, const struct collection *collection, enum reply_form form)
 {
 	struct paged *hash = collection->paged;
-	const struct ranks all = { 0, collection->count };
+	const struct ranks all = { 0, hash ? paged_count(hash) : 0 };
 	struct paged_element field;
 	struct paged_walk walk;
 	uint32_t count = 0;
@@ -397,6 +402,7 @@ reply_all_fields(struct call *call, const struct collection *collection, enum re
 		put_flat_fields(call, collection->value, form);
 		return;
 	}
+	put_fields_head(call, all.to, form);
 	leave_to_attempt(call, all);
 	if (is_long_range(call, hash, all) && leave_to_parts(call, hash, all, false, form))
 		return;

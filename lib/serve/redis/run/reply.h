@@ -74,7 +74,7 @@ void reply_range(struct call *call, struct collection_iterator range, enum reply
 /* The fields of a hash with these names, without the head of an array. A missing one is a null. */
 void reply_fields(struct call *call, struct collection *hash, const struct view *names, uint32_t count,
     enum reply_form form) ON_WORKER;
-/* Likewise all fields of a hash that has not changed. */
+/* All fields of a hash that has not changed, as an array or, with FORM_FLAT, as a map. */
 void reply_all_fields(struct call *call, const struct collection *collection, enum reply_form form) ON_WORKER;
 /* All members, as a set. */
 void reply_members(struct call *call, struct collection *set) ON_WORKER;

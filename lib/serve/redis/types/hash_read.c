@@ -30,9 +30,6 @@ handle_hmget(struct call *call)
 void
 handle_hash_listing(struct call *call)
 {
-	const struct collection *hash = call_open(call, 1, TYPE_HASH);
-
-	(call->verb == RESP_HGETALL ? reply_map : reply_array)(call, hash->count);
-	reply_all_fields(call, hash,
+	reply_all_fields(call, call_open_members(call, 1, TYPE_HASH),
 	    call->verb == RESP_HGETALL ? FORM_FLAT : call->verb == RESP_HKEYS ? FORM_MEMBERS : FORM_VALUES);
 }

@@ -17,5 +17,7 @@ handle_remove(struct call *call)
 void
 handle_cardinality(struct call *call)
 {
-	reply_integer(call, call_open(call, 1, call->type)->count);
+	const struct collection *collection = call_open_members(call, 1, call->type);
+
+	reply_integer(call, collection->is_uncounted ? hash_count(collection->value) : collection->count);
 }
