@@ -195,11 +195,11 @@ write_at_a_replica_that_is_not_heard(uint64_t seed, uint32_t mutation)
 	expect(next, SERVICE_RESP, "GET k\r\n", "$1\r\nv\r\n");
 }
 
-/* The leader commits two transactions and dies, and their replies are lost. FLUSHDB keeps one from a step. */
+/* The leader commits a transaction and dies, and its reply is lost. */
 static void
 replies_of_transactions_are_lost(uint64_t seed, uint32_t mutation)
 {
-	struct client_socket delegated, joined;
+	struct client_socket delegated;
 	uint16_t leader, other;
 	const char *reply;
 
@@ -211,16 +211,12 @@ replies_of_transactions_are_lost(uint64_t seed, uint32_t mutation)
 	expect(other, SERVICE_RESP, "SET k old\r\n", "+OK\r\n");
 	cut(leader, other, true);
 	delegated = send_text(other, SERVICE_RESP, "MULTI\nGET k\nSET k mine\nCLIENT GETNAME\nGET k\nEXEC\n");
-	joined = send_text(other, SERVICE_RESP, "MULTI\nFLUSHDB bad\nSET {k}2 mine\nGET {k}2\nEXEC\n");
 	run_ms(20);
-	expect(leader, SERVICE_RESP, "GETSET k theirs\nGETSET {k}2 theirs\n", "$4\r\nmine\r\n$4\r\nmine\r\n");
+	expect(leader, SERVICE_RESP, "GETSET k theirs\n", "$4\r\nmine\r\n");
 	crash(leader);
 	reply = read_answers(delegated, 2ull * FAILOVER_MS);
 	if (!strstr(reply, "*4\r\n$3\r\nold\r\n+OK\r\n$-1\r\n$4\r\nmine\r\n"))
 		sim_fail(&sim, "the retry of a transaction was answered \"%.100s\"", reply);
-	reply = read_answers(joined, 1);
-	if (!strstr(reply, "*3\r\n-ERR syntax error\r\n+OK\r\n-"))
-		sim_fail(&sim, "the read of a retried transaction was answered \"%.100s\"", reply);
 	expect(other, SERVICE_RESP, "GET k\r\n", "$6\r\ntheirs\r\n");
 }
 

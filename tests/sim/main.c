@@ -37,6 +37,7 @@ static const struct kind {
 	{ "patches", promise_run_patches }, { "crowd", power_run_crowd }, { "policies", power_run_policies },
 	{ "reads", promise_run_reads }, { "pipelines", promise_run_pipelines }, { "restarts", restarts_run },
 	{ "defaults", defaults_run }, { "floor", floor_run }, { "membership", swarm_run },
+	{ "alone", alone_run },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };

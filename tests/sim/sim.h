@@ -130,6 +130,7 @@ bool defaults_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbos
 
 bool versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* floor.c */
+bool alone_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 bool floor_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* scenario.c: the measured promises; number that failed. */

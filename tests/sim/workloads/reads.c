@@ -12,7 +12,7 @@
 enum {
 	BUSY_KEYS = 12, KEYS = BUSY_KEYS + 48, /* the others are read so rarely that they are evicted */
 	NODES_MAX = 5, CLIENTS_PER_NODE = 4, READ_CLIENTS = NODES_MAX * CLIENTS_PER_NODE,
-	NAME_SIZE = 32, RESULTS_MAX = 16, FILLER_KEY_LEN = 900,
+	NAME_SIZE = 32, RESULTS_MAX = 16, FILLER_KEY_LEN = 900, PAGED_LEN = 5000,
 	NOT_A_VALUE = 1 << 20, /* the result of a write, and a value that exists only within a transaction */
 };
 
@@ -20,7 +20,7 @@ enum {
 #define PATIENCE_NS (30 * NS_PER_MS) /* of a reader, or a node that is cut off would soon have only waiting clients */
 #define FOCUS_NS (30 * NS_PER_MS)
 
-enum shape { SHAPE_STRING, SHAPE_HASH, SHAPE_PAIR };
+enum shape { SHAPE_STRING, SHAPE_HASH, SHAPE_SET, SHAPE_SORTED_SET, SHAPE_PAIR, SHAPE_PAGED_HASH };
 enum errand { ERRAND_READ, ERRAND_WRITE, ERRAND_FLUSH, ERRAND_FILL };
 
 struct key {
@@ -66,8 +66,10 @@ renew_key(struct key *key)
 	const uint32_t index = (uint32_t)(key - run.keys), generation = key->generation + 1;
 
 	*key = (struct key){ .generation = generation };
-	/* Eviction may take one key of a pair. */
-	key->shape = (enum shape)draw(run.company == READS_EVICTION ? SHAPE_PAIR : SHAPE_PAIR + 1);
+	/* Eviction may take one key of a pair, and pages would fill its small caches. */
+	key->shape = (enum shape)draw(run.company == READS_EVICTION ? SHAPE_PAIR : SHAPE_PAGED_HASH + 1);
+	if (draw(4) == 0)
+		key->shape = SHAPE_STRING;
 	snprintf(key->name, sizeof key->name, "{%u}%u.%u", index / 2, index, generation);
 }
 
@@ -108,8 +110,12 @@ say_read(struct read_client *client)
 {
 	const char *name = client->key->name;
 
-	if (client->key->shape == SHAPE_HASH)
+	if (client->key->shape == SHAPE_HASH || client->key->shape == SHAPE_PAGED_HASH)
 		caller_say(&client->caller, client->values == 2 ? "HMGET %s a b\n" : "HGET %s a\n", name);
+	else if (client->key->shape == SHAPE_SORTED_SET)
+		caller_say(&client->caller, client->values == 2 ? "ZMSCORE %s a b\n" : "ZSCORE %s a\n", name);
+	else if (client->key->shape == SHAPE_SET)
+		caller_say(&client->caller, "SRANDMEMBER %s\n", name);
 	else if (client->values == 2)
 		caller_say(&client->caller, "MGET %s %sb\n", name, name);
 	else /* in the form that client libraries send */
@@ -122,7 +128,7 @@ begin_read(struct read_client *client, struct key *key)
 	client->errand = ERRAND_READ;
 	client->key = key;
 	client->generation = key->generation;
-	client->values = key->shape == SHAPE_STRING ? 1 : 1 + draw(2);
+	client->values = key->shape == SHAPE_STRING || key->shape == SHAPE_SET ? 1 : 1 + draw(2);
 	client->read = register_begin_read(&run.world, &key->judged);
 	say_read(client);
 }
@@ -140,6 +146,12 @@ say_write(struct caller *caller, const struct key *key, uint32_t state, uint32_t
 		caller_say(caller, "SET %s %u\n", name, state);
 	else if (key->shape == SHAPE_HASH)
 		caller_say(caller, "HSET %s a %u b %u\n", name, state, state);
+	else if (key->shape == SHAPE_PAGED_HASH)
+		caller_say(caller, "HSET %s a %u b %u long %0*u\n", name, state, state, PAGED_LEN, 0);
+	else if (key->shape == SHAPE_SORTED_SET)
+		caller_say(caller, "ZADD %s %u a %u b\n", name, state, state);
+	else if (key->shape == SHAPE_SET)
+		caller_say(caller, "MULTI\nDEL %s\nSADD %s %u\nEXEC\n", name, name, state);
 	else if (draw(2))
 		caller_say(caller, "MSET %s %u %sb %u\n", name, state, name, state);
 	else

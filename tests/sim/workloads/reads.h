@@ -1,7 +1,8 @@
 /*
  * reads.h - Redis clients at all nodes read the same few keys, so that replicas answer many of the reads.
  *
- * Purpose: the keys are strings, hashes, and pairs of strings in one slot, which transactions write and MGET reads.
+ * Purpose: the keys are strings, sets, sorted sets, hashes with and without pages, and pairs of strings in one slot,
+ *   which transactions write and MGET reads.
  *   Some of them expire. In some runs a client flushes, and in others a client keeps small caches evicting.
  * Checked: 1. each read is linearizable (registers.h), also within a pipeline. 2. no read sees a part of a step.
  *   3. no replica answers while the table names a process of an earlier release.
