@@ -252,7 +252,7 @@ stream_login_failed(const struct stream_facts *facts, enum login_protocol protoc
 		facts->report_login(protocol, &facts->client->peer);
 }
 
-/* Counts and reports that the client has met a limit. A nested connection has no client. */
+/* Counts and reports that the client has met a limit. */
 static inline void
 stream_refuse(const struct stream_facts *facts, const char *command, const char *error, enum refusal_remedy remedy)
 {

@@ -1,6 +1,6 @@
 """Checks a race of RENAMEs for one key by their replies, and by what all names hold afterwards.
 
-RENAME between slots is not atomic, so this is no check for linearizability. It checks what doc/reference/ATOMICITY.md
+RENAME between slots is not atomic, so this is no check for linearizability. It checks what doc/use/TRANSACTIONS.md
 promises: a value is moved by at most one RENAME, it is not lost, and a RENAME that fails changes nothing.
 """
 from collections.abc import Iterator

@@ -66,11 +66,16 @@ def mix_types(d: Drill, node: str, tag: int) -> bool:
 
 
 def write_in_transaction(d: Drill, node: str, tag: str) -> bool:
-    """The flush makes the node send the writes to the hash as operations."""
+    """With the flush, a node of release 0.4.0 sends the writes to the hash as operations."""
     talk(d, node, [f"DEL {tag}hash {tag}stream"])
     stream = talk(d, node, ["MULTI", f"XADD {tag}stream 1-1 f v", f"HSET {tag}hash f 1", "EXEC"])
     joined = talk(d, node, ["MULTI", "FLUSHDB bad", f"HINCRBY {tag}hash f 4", f"HDEL {tag}hash f", "EXEC"])
-    return stream[3:] == "*2 $3 1-1 :1 +OK".split() and joined[-3:] == [":5", ":1", "+OK"]
+    spread = talk(d, node, ["MULTI", "SET {a}spread 1", "SET {b}spread 1", "EXEC"])
+    if stream[3:] != "*2 $3 1-1 :1 +OK".split():
+        return False
+    if "-CROSSSLOT" in spread:
+        return "-EXECABORT" in joined and d.lab.status(node)["min_feature_level"] > FLOOR
+    return joined[-3:] == [":5", ":1", "+OK"] and spread[3] == "*2"
 
 
 def flush_one_database(d: Drill, node: str) -> bool:
@@ -195,6 +200,7 @@ def upgrade(d: Drill) -> None:
     finally:
         clients.end()
     check_minimum(d, d.lab.status(first)["node_feature_level"])
+    wait_for(lambda: "-CROSSSLOT" in talk(d, first, ["MULTI", "GET {a}", "GET {b}", "EXEC"]), 5, "the new default")
     check_disks(d, clients)
 
 

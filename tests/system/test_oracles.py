@@ -6,7 +6,7 @@ import local
 import loopback
 import rack
 
-AS_REDIS = {"resp.non_atomic": "all"}  # Redis refuses no transaction for its keys or size
+AS_REDIS = {"resp.non_atomic": "plain"}  # Redis refuses no transaction for its keys
 
 
 def compare(lab, *options, node="n1"):

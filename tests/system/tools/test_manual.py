@@ -43,7 +43,7 @@ def test_the_table_of_atomic_transactions(start, column, setting):
     environment = "" if setting == "default" else f"SLIPRING_RESP__NON_ATOMIC={setting} "
     _, *replies = outputs([f"{environment}make {start}", *requests])
     for row, reply in zip(rows, replies):
-        runs = {"atomic": True, "**not atomic**": setting == "default", "refused": False}[row[column]]
+        runs = {"atomic": True, "**key by key**": setting == "default", "refused": False}[row[column]]
         last = reply.splitlines()[-1]  # the result of EXEC, or of the only command
         if runs:
             assert "(error)" not in reply and re.fullmatch(r"(\d\) )?\(integer\) \d+|OK", last), (row, reply)

@@ -170,7 +170,7 @@ def test_the_node_answers_as_memcached_and_redis(root, wire):
     """Debian's flags add checks to the data path that no other build has."""
     # The comparisons expect the default of resp.cluster, and the shipped file says off.
     with node(root, wire, SLIPRING_MEMCACHED__UDP="true", SLIPRING_MEMCACHED__ALLOW=f"{wire.net}.0.0/24",
-              SLIPRING_RESP__CLUSTER="forward", SLIPRING_RESP__NON_ATOMIC="all"):
+              SLIPRING_RESP__CLUSTER="forward", SLIPRING_RESP__NON_ATOMIC="plain"):
         done = wire.exec("/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/differential",
                          f"--target={wire.address()}", "--conversations=10", cwd=rack.ROOT, timeout=300, check=False)
     assert done.returncode == 0, done.stdout[-8000:]

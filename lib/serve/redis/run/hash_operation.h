@@ -1,5 +1,5 @@
 /*
- * hash_operation.h - runs OP_HSET, OP_HDEL and OP_HINCR (proto/resp/commands/hash_operation.h) by their handlers.
+ * hash_operation.h - runs release 0.4.0's OP_HSET, OP_HDEL and OP_HINCR by their handlers, and imports hashes.
  *
  * Threads: the owner. Memory: the attempt's workspace.
  */
