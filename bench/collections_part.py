@@ -82,6 +82,10 @@ EVERYDAY_LOADS = {
     "MULTI of 3": Load(lambda tag, i: [["MULTI"], ["INCR", tag + "count"], ["HSET", tag + "hash", member(i), "0" * 10],
                                        ["EXPIRE", tag + "count", 100_000], ["EXEC"]], 8, True)}
 
+# With copies. They stay operations, so that replicas need no reply for a retry.
+COUNTER_LOADS = {"INCR": EVERYDAY_LOADS["INCR"],
+                 "EXPIRE": Load(lambda tag, _: [["EXPIRE", tag + "hash", random.randrange(10 ** 5, 10 ** 6)]], 1, True)}
+
 
 class Batches(NamedTuple):
     """Pipelines, each of as many commands, whose replies have as many lines."""
@@ -309,7 +313,8 @@ def three_copies(args: Namespace, peer: str, large: int, has_log: bool) -> dict[
                     fill(target, size, 0)
             runs.update((f"{label}, {size} elements, {setup}",
                          measure_copies(targets, args, prepare(load, tags or ["{c}"], size, args.seconds)))
-                        for label, load in LOADS.items() if load.writes)
+                        for label, load in {**LOADS, **(COUNTER_LOADS if size == min(MANY_KEYS) else {})}.items()
+                        if load.writes)
     table([[f"commands/s, {DEPTH} deep", NODE, peer, "ratio", "by CPU time"],
            *([label, f"{run[NODE].rate:.0f}", f"{run[peer].rate:.0f}", f"{run[NODE].rate / run[peer].rate:.2f}",
               f"{run[peer].cpu_us / max(run[NODE].cpu_us, 0.01):.2f}"] for label, run in runs.items())])

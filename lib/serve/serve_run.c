@@ -21,6 +21,7 @@
 #include "serve/redis/pages/request.h"
 #include "serve/redis/pages/string_reply.h"
 #include "serve/redis/run/command.h"
+#include "serve/redis/run/flat_read.h"
 #include "serve/redis/run/hash_operation.h"
 #include "serve/redis/run/string_operation.h"
 #include "serve/replica_read.h"
@@ -691,7 +692,7 @@ run_handled_read(struct run *run, struct request *request, uint32_t place, const
 	if (is_light && needs_second_look(run, request, item) && !read_again(run, request, &item, response))
 		return;
 	if (is_light && (!item || !item_is_head(item) || MUTATED(&serve->config, HANDLER_READS_FOREIGN_PAGES)) &&
-	    command_read(serve, run->now, run->frame, request, item, response)) {
+	    flat_read(serve, run->now, run->frame, request, item, response)) {
 		read_use(&run->tally, run->now, item);
 	} else if (request->flags & REQUEST_AT_REPLICA) {
 		replica_give_up(serve, request, 1);
@@ -905,7 +906,7 @@ run_all(struct serve *serve, struct burst *burst)
 void
 serve_run(struct serve *serve, struct burst *burst)
 {
-	serve->scratch_used = serve->read_replies_used = 0;
+	serve->scratch_used = serve->flat_reads_used = 0;
 	if (__builtin_expect(purge_is_due(serve, &burst->now), 0))
 		purge_run(serve, &burst->now);
 	if (serve->config.ring) {

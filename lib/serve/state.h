@@ -107,7 +107,8 @@ struct serve {
 	uint64_t room_kept;    /* bytes for writes of this burst that were told that there is room (room.h) */
 	uint64_t timed_ns;     /* of this burst's requests that were timed one by one */
 	bool meets_foreign_pages; /* a handler could not read a key, because another worker has its pages */
-	uint32_t scratch_used, read_replies_used; /* in this burst */
+	struct flat_reads *flat_reads;
+	uint32_t scratch_used, flat_reads_used; /* in this burst */
 	uint32_t list_left;    /* positions of the shard that KEYS and the like may still look at in this burst */
 	uint32_t lent_replies; /* items in attempt->lent */
 	struct attempt *attempt; /* redis/run/attempt.h */

@@ -1,4 +1,4 @@
-/* The short way for GET and SET gives the same requests and replies as the general parser and composer. */
+/* The short way for GET and SET gives the same requests and replies as the general code and the handlers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,6 +9,7 @@
 
 #include "base/prng.h"
 #include "proto/resp/plain.h"
+#include "tests/support/resp_end.h"
 
 enum { CASES = 4000, TEXT_SIZE = 1 << 16, VALUE_SIZE = 10001 };
 
@@ -167,10 +168,57 @@ both_ways_agree(void **state)
 	blocks_deinit(&blocks);
 }
 
+/* The caller frees the replies. */
+static char *
+talk(struct resp_node *node, const char *before, struct view command, const char *behind)
+{
+	uint32_t len;
+
+	resp_conn_feed(node, &node->conns[0], before, (uint32_t)strlen(before));
+	resp_conn_feed(node, &node->conns[0], command.data, command.len);
+	resp_conn_feed(node, &node->conns[0], behind, (uint32_t)strlen(behind));
+	return (char *)resp_conn_take(node, &node->conns[0], &len);
+}
+
+/* One node gets each command alone, and the other in a transaction. */
+static void
+the_handlers_agree(void **state)
+{
+	static const char queued[] = "+OK\r\n+QUEUED\r\n*1\r\n";
+	static char text[TEXT_SIZE];
+	struct resp_node *plain, *handled;
+	struct prng prng = { 2 };
+
+	(void)state;
+	resp_end_start();
+	plain = resp_node_create(NULL);
+	handled = resp_node_create(NULL);
+	for (uint32_t i = 0; i < CASES; i++) {
+		const uint64_t kind = prng_below(&prng, 10);
+		uint32_t len = (uint32_t)sprintf(text, kind < 6 ? "*2\r\n$3\r\nGET\r\n" :
+		    kind < 9 ? "*3\r\n$3\r\nSET\r\n" : "*3\r\n$4\r\nSADD\r\n");
+		char *alone, *in_step;
+
+		for (uint32_t count = kind < 6 ? 1 : 2; count > 0; count--)
+			len += put_argument(text + len, &prng);
+		alone = talk(plain, "", view_of(text, len), "");
+		in_step = talk(handled, "MULTI\r\n", view_of(text, len), "EXEC\r\n");
+		assert_memory_equal(in_step, queued, sizeof queued - 1);
+		assert_string_equal(in_step + sizeof queued - 1, alone);
+		free(alone);
+		free(in_step);
+	}
+	assert_int_equal(counter_read(&plain->counters, COUNTER_GET_HITS),
+	    counter_read(&handled->counters, COUNTER_GET_HITS));
+	resp_node_destroy(plain);
+	resp_node_destroy(handled);
+	resp_end_stop();
+}
+
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(both_ways_agree) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(both_ways_agree), cmocka_unit_test(the_handlers_agree) };
 
 	return cmocka_run_group_tests_name("resp_plain", tests, NULL, NULL);
 }

@@ -187,12 +187,6 @@ resp_command_find(const struct view *args, uint32_t count, const struct resp_com
 }
 
 bool
-resp_command_has_name(const struct resp_command *command, struct view name)
-{
-	return name.len > 0 && name.len < NAME_SIZE && has_name(command, name, first_word(name));
-}
-
-bool
 resp_command_arity(const struct resp_command *command, uint32_t count)
 {
 	if (command->arity > 0)

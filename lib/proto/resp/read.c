@@ -321,7 +321,8 @@ read_short(struct view bytes, struct resp_args *args)
 		if (end - next < SHORT_HEAD_LEN_MAX || next[0] != '$' || !(next = read_short_length(next, &len)) ||
 		    (size_t)(end - next) < len + 2)
 			return false;
-		*held = view_of(next, (uint32_t)len);
+		held->data = next;
+		held->len = (uint32_t)len;
 		next += len + 2;
 	}
 	args->text = view_of(bytes.data, (uint32_t)(next - bytes.data));

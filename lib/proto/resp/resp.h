@@ -429,7 +429,6 @@ const struct resp_command *resp_command(enum resp_verb verb);
  */
 const struct resp_command *resp_command_find(const struct view *args, uint32_t count,
     const struct resp_command **container);
-bool resp_command_has_name(const struct resp_command *command, struct view name);
 bool resp_command_arity(const struct resp_command *command, uint32_t count);
 
 /* The argument that has the number of keys, or 0. */

@@ -58,12 +58,34 @@ def test_several_writers_need_a_hash_tag_until_the_setting_is_reloaded(machine):
     with pytest.raises(redis.ResponseError, match="hash tag.*writers: one"):
         count(client, APART)
     assert client.dbsize() == 0
+    with pytest.raises(redis.ResponseError, match="hash tag.*writers: one"):
+        client.pipeline().incr(APART[0]).incr(APART[1]).execute()
+    assert client.dbsize() == 0 and client.mset(dict.fromkeys(APART, 1))
     expect_exact_count([connect(machine) for _ in range(CLIENTS)], TAGGED)
     with open(path, "a") as config:
-        config.write("resp:\n  non_atomic: all\n")
+        config.write("resp:\n  non_atomic: plain\n")
     node.process.send_signal(signal.SIGHUP)
     wait_for(lambda: "settings changed: resp.non_atomic" in node.log(), 30, "the reload")
-    assert client.msetnx(dict.fromkeys(APART, 1))
+    assert client.pipeline().incr(APART[0]).incr(APART[1]).execute() == [2, 2]
+    assert machine.counters(7411)["exec_non_atomic"] == 1
+
+
+def test_no_setting_may_lose_updates(machine):
+    node = machine.start("--resp.non-atomic=all", "--check-config")
+    assert node.process.wait(30) != 0 and "hash tags, or set writers: one" in node.log(), node.log()
+
+
+def test_any_worker_reads_collections_in_order(machine):
+    """A worker reads a flat collection itself, and leaves one with pages to its owner."""
+    start(machine, "batch", *TWO, "--writers=all")
+    for client in [connect(machine) for _ in range(CLIENTS)]:
+        with client.pipeline(transaction=False) as pipe:
+            for number, key in enumerate(APART):
+                pipe.hset(key, mapping={"n": number, "pad": bytes(6000 * (number % 2))})
+            pipe.execute()
+            for key in APART:
+                pipe.hget(key, "n").hlen(key).sismember(f"{key}:none", "a")
+            assert pipe.execute() == [part for number in range(len(APART)) for part in (b"%d" % number, 2, False)]
 
 
 @pytest.mark.parametrize("option", ["--resp.cluster=redirect", "--resp.enabled=false"])

@@ -62,21 +62,11 @@ def check_that_large_keys_are_unchanged(client):
                             ("EXISTS", "{a}all", "{a}steps")]) == [5000, 12000, 60000, MIB - 1, 0]
 
 
-def check_that_batches_and_reads_fall_back(client):
-    assert run_all(client, [("HGETALL", "{a}hash"), ("LRANGE", "{a}list", 0, -1)]) == [
-        expected("hash", 5000, 1000), expected("list", 12000, 1000)]
-    assert run_all(client, [("ZADD", "{a}zset", -1, member(i, 40)) for i in range(0, 20000, 2)]) == [0] * 10000
-    assert run_all(client, [("SETBIT", "{a}text", 8000 * i, 0) for i in range(40)]) == [0] * 40
-    assert run_all(client, [("GET", "{a}text")] * 20 + [("DEL", "{a}text")]) == [bytes(MIB - 1)] * 20 + [1]
-
-
 def test_a_step_that_stored_data_takes_over_a_limit_fails_whole(machine):
     _, client = start(machine, "batch", *TWO, "--memory=128M", "--writers=all", "--resp.work-limit=10ms")
     store_large_keys(client)
     check_that_limits_end_whole_steps(client)
     assert machine.counters(7411)["exec_non_atomic"] == 0
-    check_that_batches_and_reads_fall_back(client)
-    assert machine.counters(7411)["exec_non_atomic"] == 2
 
 
 def test_a_script_that_meets_a_size_limit_fails_whole(machine):
@@ -84,12 +74,6 @@ def test_a_script_that_meets_a_size_limit_fails_whole(machine):
     _, client = start(machine, "batch", *TWO, "--memory=128M", "--writers=all")
     store_large_keys(client)
     check_that_size_limits_end_whole_scripts(client)
-
-
-def test_with_non_atomic_all_it_runs_in_parts(machine):
-    _, client = start(machine, "off", "--resp.non-atomic=all", "--resp.work-limit=10ms")
-    grow(client, "hash", "hash", 5000, 1000)
-    assert run_all(client, [("HGETALL", "hash")] * 6 + [("DEL", "hash")]) == [expected("hash", 5000, 1000)] * 6 + [1]
 
 
 def found_cluster(machine, **settings):
@@ -106,7 +90,6 @@ def test_a_step_fails_whole_through_every_node(machine):
     for node in ALL:
         store_large_keys(cluster.client(node))
         check_that_limits_end_whole_steps(cluster.client(node))
-        check_that_batches_and_reads_fall_back(cluster.client(node))
 
 
 @pytest.mark.long

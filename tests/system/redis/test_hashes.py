@@ -56,6 +56,12 @@ def test_a_hash_is_listed_exported_and_imported(lab, tmp_path):
     assert 400 < int(client.ask("TTL", "exported-hash")) <= 500
 
 
+def test_the_flags_alone_make_no_hash(lab):
+    client = Client(lab, "n1")
+    assert memcached(lab, "n1", "set flagged 1213417521 0 5\r\nhello\r\n") == "STORED\r\n"
+    assert (client.ask("TYPE", "flagged"), client.ask("GET", "flagged")) == ("string", "hello")
+
+
 def test_reads_count_as_an_access_when_the_setting_says_so(lab, fresh):
     noting = fresh(settings={"memcached.last_access": "true"})
     for rack in (lab, noting):

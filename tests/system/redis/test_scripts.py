@@ -149,4 +149,4 @@ def test_with_scripts_off_only_known_ones_run(machine):
         assert lock.extend(100) and client.ttl("lock") > 100
     with pytest.raises(redis.ResponseError, match="resp.scripts off"):
         client.eval("return 1", 0)
-    assert client.exists("lock") == machine.counters(7411)["scripts_run"] == 0
+    assert client.exists("lock") == 0 and machine.counters(7411)["scripts_run"] == 2

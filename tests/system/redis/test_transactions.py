@@ -109,29 +109,29 @@ def test_long_reads_evict_nothing(machine):
     assert client.dbsize() == 22000
 
 
-def test_beyond_a_limit_a_transaction_changes_nothing_or_runs_in_parts(machine):
-    _, client = start(machine, "batch", "--resp.work-limit=30ms", "--memory=64M")
-    padding = [("PING",)] * 64  # so that none fits into one pass
+def test_beyond_a_limit_a_transaction_changes_nothing(machine):
+    _, client = start(machine, "batch", "--resp.work-limit=30ms", "--memory=64M", "--resp.non-atomic=plain")
+    padding = [("PING",)] * 64
     limits = {
         "written": lambda more: [("SETRANGE", i, 1000000, "x") for i in range(9 + 9 * more)],
         "work": lambda more: [("SET", 0, bytes(100000)), *[("APPEND", 0, "x")] * (250 + 100 * more)],
         "exponents": lambda more: [("SET", 0, 1), *[("INCRBYFLOAT", 0, "1e-4900")] * (1000 + 2000 * more)],
     }
-    for count, (name, commands) in enumerate(limits.items()):
-        with pytest.raises(redis.ResponseError, match="cannot be atomic.*resp.work_limit"):
-            execute(client, commands(1) + padding, watch="0")
-        assert client.dbsize() == 0, name
+    for name, commands in limits.items():
+        for watch in None, "0":
+            with pytest.raises(redis.exceptions.ExecAbortError, match="nothing was changed"):
+                execute(client, commands(1) + padding, watch=watch)
+            assert client.dbsize() == 0, name
         assert execute(client, commands(0) + padding, watch="0")[0]
-        assert machine.counters(7411)["exec_non_atomic"] == count
-        assert len(execute(client, commands(1) + padding)) == len(commands(1) + padding)
         client.flushall()
     counters = machine.counters(7411)
-    assert (counters["delegated_run"], counters["delegated_over_limit"], counters["exec_non_atomic"]) == (3, 6, 3)
-    replies = [("SET", 0, bytes(100000)), *[("GET", 0)] * 400, *padding]  # stored data is the cause here
+    assert (counters["delegated_run"], counters["delegated_over_limit"], counters["exec_non_atomic"]) == (3, 6, 0)
+    replies = [("SET", 0, bytes(100000)), *[("GET", 0)] * 400, *padding]
     with pytest.raises(redis.exceptions.ExecAbortError, match="resp.work_limit.*nothing was changed"):
         execute(client, replies)
     assert client.dbsize() == 0 and execute(client, replies[:21] + padding, watch="0")[0]
-    assert execute(client, replies[1:])[0] == bytes(100000)
+    with pytest.raises(redis.exceptions.ExecAbortError):
+        execute(client, replies[1:])
     with pytest.raises(redis.ResponseError, match="not allowed inside a transaction"):
         execute(client, [("SAVE",)])
 

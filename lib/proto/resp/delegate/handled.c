@@ -51,11 +51,17 @@ resp_delegate_handled(struct resp_parse *p)
 void
 resp_parse_handled(struct resp_parse *p)
 {
-	if ((p->command->flags & RESP_FLAG_BLOCKING) && p->pass->facts->waiters &&
-	    (!p->replayed || resp_goes_on(p)) && resp_may_wait(p))
+	const bool is_inline = p->args.is_inline;
+
+	if (resp_reads_one_collection(p->command) && resp_is_key(p->args.at[1]) && p->args.text.len <= VALUE_LEN_MAX) {
+		if (resp_single_admit(p, is_inline ? resp_single_len(&p->args) : 0))
+			resp_delegate_read(p, is_inline ? rewrite_inline(p) : p->args.text);
+	} else if ((p->command->flags & RESP_FLAG_BLOCKING) && p->pass->facts->waiters &&
+	    (!p->replayed || resp_goes_on(p)) && resp_may_wait(p)) {
 		resp_parse_blocking(p);
-	else
+	} else {
 		resp_delegate_handled(p);
+	}
 }
 
 enum resp_reply_code

@@ -12,12 +12,10 @@ enum {
 	HEAD_LEN_MAX = 16,           /* of an array or an argument, with the line end behind that */
 };
 
-/* Reads of hashes come in deep pipelines. Their owner keeps a reply that exceeds its share out of the mail. */
 static uint8_t
 shares_of(const struct resp_command *command)
 {
-	return (command->flags & RESP_FLAG_BRIEF) || (command->type == TYPE_HASH && resp_reads_one_collection(command)) ?
-	    SHARES_OF_BRIEF : SHARES_OF_OTHER;
+	return command->flags & RESP_FLAG_BRIEF ? SHARES_OF_BRIEF : SHARES_OF_OTHER;
 }
 
 uint64_t
@@ -81,28 +79,80 @@ resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, str
 	    .has_no_work_limit = flags & RESP_FLAG_HASH_WRITE });
 
 	request->local = RESP_REPLY_SINGLE;
-	if (resp_reads_one_collection(p->command) && survey->keys == 1 && text.len <= VALUE_LEN_MAX)
-		request->flags = REQUEST_AS_READ;
 	p->reply_shares += shares_of(p->command);
 	p->pass->settle = p->may_be_long = true;
 	return request;
 }
 
-/* The text may come from another node. The caller refuses whatever is malformed. */
-const struct resp_command *
-resp_read_single(struct resp_args *args, const struct request *request, const struct delegation *delegation)
+/* Reads need none of what resp_delegate() adds, and are too frequent to pay for it. */
+struct request *
+resp_delegate_read(struct resp_parse *p, struct view text)
 {
+	struct request *request = resp_request(p, OP_QUERY);
+
+	request->key = p->args.at[1];
+	request->local = RESP_REPLY_SINGLE;
+	request->flags = REQUEST_AS_READ;
+	delegation_store(request, &(struct delegation){ .commands = text, .key_count = 1,
+	    .rules = p->pass->facts->databases, .resp3 = p->state->shown & RESP_SHOWN_3, .takes_parts = true,
+	    .is_one_command = true });
+	/* Reads of hashes come in deep pipelines. Their owner keeps a reply that exceeds its share out of the mail. */
+	p->reply_shares += p->command->type == TYPE_HASH ? SHARES_OF_BRIEF : shares_of(p->command);
+	p->pass->settle = p->may_be_long = true;
+	return request;
+}
+
+/* This node's parser has read the text before, so nothing is checked. Returns false if it has many arguments. */
+static inline bool
+read_again(struct view text, struct resp_args *args)
+{
+	const uint32_t count = text.data[1] - '0';
+	const uint8_t *at = text.data + 4;
+
+	if (text.data[2] != '\r')
+		return false;
+	for (struct view *arg = args->at; arg < args->at + count; arg++) {
+		uint32_t len = at[1] - '0';
+
+		for (at += 2; *at != '\r'; at++)
+			len = len * 10 + (*at - '0');
+		arg->data = at + 2;
+		arg->len = len;
+		at += len + 4;
+	}
+	args->text = text;
+	args->count = args->held = count;
+	args->longest = 0;
+	args->quoted = args->is_inline = false;
+	return true;
+}
+
+/* The text may come from another node. The caller refuses whatever is malformed. */
+static const struct resp_command * __attribute__((noinline))
+read_checking(struct resp_args *args, const struct request *request)
+{
+	const struct delegation delegation = delegation_of(request);
 	const struct resp_command *command, *container;
 	struct resp_hole hole;
 
-	if (!delegation->is_one_command || delegation->watched.len > 0 ||
-	    resp_read(delegation->commands, NULL, args, &hole) != RESP_WHOLE || args->is_inline ||
-	    args->count == 0 || args->text.len != delegation->commands.len)
+	if (!delegation.is_one_command || delegation.watched.len > 0 ||
+	    resp_read(delegation.commands, NULL, args, &hole) != RESP_WHOLE || args->is_inline ||
+	    args->count == 0 || args->text.len != delegation.commands.len)
 		return NULL;
-	/* The verb does not travel between nodes. */
-	command = request->verb < RESP_VERB_COUNT ? resp_command(request->verb) : NULL;
-	if (!command || !resp_command_has_name(command, args->at[0]))
-		command = resp_command_find(args->at, args->held, &container);
+	command = resp_command_find(args->at, args->held, &container);
 	return command && (command->flags & RESP_FLAG_HANDLED) && resp_command_arity(command, args->count) &&
 	    args->longest <= VALUE_LEN_MAX ? command : NULL;
+}
+
+/* Neither `verb` nor `local` travels between nodes. A blocking command may have been rewritten. */
+const struct resp_command *
+resp_read_single(struct resp_args *args, const struct request *request)
+{
+	const struct resp_command *command =
+	    request->local == RESP_REPLY_SINGLE && op_is_delegated(request->op) ? resp_command(request->verb) : NULL;
+
+	if (command && (command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) == RESP_FLAG_HANDLED &&
+	    request->value.len <= VALUE_LEN_MAX && read_again(request->value, args))
+		return command;
+	return read_checking(args, request);
 }

@@ -31,8 +31,9 @@ bool resp_single_admit(struct resp_parse *p, uint64_t len);
 /* Makes the request for an admitted command. */
 struct request *resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, struct view key,
     struct view text);
+/* The same if resp_reads_one_collection(), its key is valid, and its text is no longer than a value. */
+struct request *resp_delegate_read(struct resp_parse *p, struct view text);
 /* Where it runs: reads a request that is one command with RESP_FLAG_HANDLED. Returns NULL for any other. */
-const struct resp_command *resp_read_single(struct resp_args *args, const struct request *request,
-    const struct delegation *delegation);
+const struct resp_command *resp_read_single(struct resp_args *args, const struct request *request);
 
 #endif

@@ -87,9 +87,8 @@ member_step(enum resp_verb verb)
 static void
 add_command(struct searches *searches, const struct tree_head *head, const struct request *request)
 {
-	const struct delegation delegation = delegation_of(request);
 	struct resp_args args;
-	const struct resp_command *command = resp_read_single(&args, request, &delegation);
+	const struct resp_command *command = resp_read_single(&args, request);
 	enum resp_verb verb;
 	uint32_t step;
 

@@ -422,8 +422,7 @@ attempt_take(struct attempt *attempt, const struct now *now, const struct reques
 	attempt->now = now;
 	attempt->request = request;
 	attempt->delegation = delegation_of(request);
-	attempt->commands->command =
-	    may_read ? resp_read_single(&attempt->commands->args, request, &attempt->delegation) : NULL;
+	attempt->commands->command = may_read ? resp_read_single(&attempt->commands->args, request) : NULL;
 	attempt->is_single = attempt->commands->command != NULL;
 }
 

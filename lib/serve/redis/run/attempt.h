@@ -21,7 +21,6 @@
 #include "store/write_set.h"
 
 enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32, KEPT_LEN_MAX = 4 << 20, WORK_LIMIT_DEFAULT_S = 30 };
-enum { READ_REPLIES_SIZE = 256 << 10 };
 enum { WORK_PER_WALKED = 32 }; /* for each item that a listing looks at */
 /* A step that needs more is a long one (long_step.h). Any command on a flat collection needs less memory. */
 enum { ATTEMPT_WORK = 2 * WORK_SLICE, ATTEMPT_MEMORY = 16 << 20 };
@@ -128,7 +127,6 @@ struct attempt {
 	struct accessed accessed;    /* the accessed keys, if the delegation asks for them */
 	struct script_calls called;
 	struct known_count counts[KNOWN_COUNTS];
-	uint8_t read_replies[READ_REPLIES_SIZE]; /* of command_read(), until the burst ends */
 };
 
 /* Whether a request may run as a long step. */

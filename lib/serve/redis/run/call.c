@@ -118,6 +118,8 @@ key_at(struct call *call, uint32_t arg, uint8_t database)
 	const struct view name = argument(call, arg);
 	uint8_t *room;
 
+	if (call->direct) /* it has only that key */
+		return call->attempt->request->key;
 	if (!resp_is_key(name))
 		call_refuse(call, resp_key_error(name));
 	if (!key_needs_prefix(database, name) || call_has_failed(call))
@@ -369,6 +371,12 @@ call_open_any(struct call *call, uint32_t arg, uint32_t traits)
 
 	require_type(call, &found, type);
 	return open_found(call, NULL, type, &found, true);
+}
+
+struct collection *
+call_open_found(struct call *call, const struct found *found)
+{
+	return open_found(call, NULL, found->type, found, false);
 }
 
 struct collection *

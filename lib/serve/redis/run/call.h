@@ -143,6 +143,8 @@ struct collection *call_open(struct call *call, uint32_t arg, enum value_type ty
 struct collection *call_open_members(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
 /* A collection of any type that has all these traits, which the handler does not change. */
 struct collection *call_open_any(struct call *call, uint32_t arg, uint32_t traits) ON_WORKER;
+/* Likewise, one that was found, as with call_open_members(). */
+struct collection *call_open_found(struct call *call, const struct found *found) ON_WORKER;
 /* An empty collection that replaces whatever the key has, with its expiry. */
 struct collection *call_replace(struct call *call, uint32_t arg, enum value_type type);
 /* The collection that was opened last reports this event in place of its own, or behind it. */

@@ -4,6 +4,7 @@
 #include "serve/flush.h"
 #include "serve/owner.h"
 #include "serve/redis/run/direct.h"
+#include "serve/redis/run/flat_read.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/long_step.h"
 #include "serve/redis/run/tries.h"
@@ -11,9 +12,7 @@
 
 enum {
 	SHORT_REPLY_LEN = 1024,          /* needs no item, and so no room in the shard */
-	MAILED_READ_LEN = MAIL_REPLY_MAX / FRAME_OPS_MAX, /* the same, if a whole pass of them must fit a mail */
 	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further commands wait for their turn */
-	READ_WORK_PER_BYTE = 8,
 	DEBT_MAX = 8 * WORK_SLICE,       /* with more, a heavy read that cannot wait is refused */
 };
 
@@ -22,12 +21,14 @@ command_init(struct serve *serve)
 {
 	serve->attempt = attempt_create(serve);
 	serve->replies = replies_create();
-	return serve->attempt && serve->replies;
+	serve->flat_reads = flat_reads_create();
+	return serve->attempt && serve->replies && serve->flat_reads;
 }
 
 void
 command_deinit(struct serve *serve)
 {
+	flat_reads_destroy(serve->flat_reads);
 	replies_destroy(serve->replies);
 	attempt_destroy(serve->attempt);
 }
@@ -374,30 +375,6 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 		respond_abort(attempt, status, response);
 	attempt->work += attempt_spent(attempt, allowed);
 	budget_charge_reply(serve, attempt->work);
-}
-
-/* Work uses up the room for replies too, which thus bounds the time of a burst. */
-bool
-command_read(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
-    const struct item *item, struct response *response)
-{
-	struct attempt *attempt = serve->attempt;
-	uint8_t *room = attempt->read_replies + serve->read_replies_used;
-	const uint32_t left = READ_REPLIES_SIZE - serve->read_replies_used;
-	struct view reply;
-
-	attempt_take(attempt, now, request, request->value.len <= WORK_LIGHT);
-	if (!direct_read(attempt, item, writer_of(room, left < WORK_LIGHT ? left : WORK_LIGHT)))
-		return false;
-	reply = attempt_reply(attempt);
-	if (frame->datagram->mail && reply.len > MAILED_READ_LEN)
-		return false;
-	respond(response, OP_STATUS_OK);
-	response->value = reply;
-	serve->read_replies_used += (uint32_t)(WORK_LIGHT - attempt->allowance.left) / READ_WORK_PER_BYTE + reply.len;
-	serve->read_replies_used = serve->read_replies_used < READ_REPLIES_SIZE ? serve->read_replies_used :
-	    READ_REPLIES_SIZE;
-	return true;
 }
 
 /* --- waiting ---------------------------------------------------------------------------------- */

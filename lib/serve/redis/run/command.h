@@ -37,13 +37,6 @@ struct command_turn {
 bool command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct command_turn *turn, struct response *response) ON_WORKER;
 
-/*
- * Answers a request with REQUEST_AS_READ at any worker. `item` is its key's and has no pages, or is NULL. Returns false
- * if the owner must run it instead.
- */
-bool command_read(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
-    const struct item *item, struct response *response) ON_WORKER;
-
 /* For owner_execute(), which command_run() calls: one attempt, and more if they may do better. */
 void command_execute(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;

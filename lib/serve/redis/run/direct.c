@@ -1,7 +1,6 @@
 #include "serve/redis/run/direct.h"
 
 #include "base/mutation.h"
-#include "base/prefetch.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "serve/level.h"
@@ -11,11 +10,8 @@
 #include "store/protection.h"
 
 enum {
-	/* With more, reading and writing the value would probably exceed WORK_LIGHT. */
-	FOUND_LEN_MAX = WORK_LIGHT / 2,
 	/* The new item and the reply have at most WORK_LIGHT bytes each. The rest is for size classes. */
 	ROOM_MIN = 4 * WORK_LIGHT,
-	PREFETCHED_LEN_MAX = 2048,
 };
 
 /* The argument that is the command's only key, or 0. A blocking pop is left to an attempt. */
@@ -56,14 +52,6 @@ node_allows(const struct attempt *attempt)
 	    (serve->keyspace.flags == 0 && shard_room(serve->shard) >= serve->room_kept + ROOM_MIN);
 }
 
-/* A binary search would wait for one cache miss after the other. The burst has asked for the first lines. */
-static void
-prefetch_rest(struct view value)
-{
-	for (uint32_t at = 448; at < value.len && at < PREFETCHED_LEN_MAX; at += 64)
-		prefetch_read(value.data + at);
-}
-
 /* Near the limit, an attempt weighs what a command adds. A page that grows in place would pass unnoticed. */
 static ON_WORKER bool
 begin_pages(struct attempt *attempt, const struct item *head)
@@ -85,21 +73,6 @@ keeps_encoding(const struct collection *collection, bool had_pages)
 	return !collection->paged && collection->value.len <= WORK_LIGHT;
 }
 
-/* Leaves the reply in the call. */
-static ON_WORKER void
-invoke(struct attempt *attempt, struct direct *direct, struct writer out)
-{
-	if (direct->found)
-		prefetch_rest(item_value(direct->found));
-	attempt->allowance.left = WORK_LIGHT - WORK_PER_REQUEST;
-	attempt->out = out;
-	attempt->out_start = out.at;
-	attempt->kept = 0;
-	handler_begin(&direct->call, attempt, attempt->commands->command->verb, key_database(attempt->request->key));
-	direct->call.direct = direct;
-	handler_invoke(&direct->call, &attempt->commands->args, attempt->delegation.resp3, &out);
-}
-
 bool
 direct_prepare(struct attempt *attempt, struct direct *direct)
 {
@@ -117,7 +90,14 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	if ((has_pages && !begin_pages(attempt, direct->found)) ||
 	    (direct->found && direct->found->value_len > FOUND_LEN_MAX))
 		return false;
-	invoke(attempt, direct, writer_of(attempt->reply, WORK_LIGHT));
+	if (direct->found)
+		direct_prefetch(item_value(direct->found));
+	attempt->allowance.left = WORK_LIGHT - WORK_PER_REQUEST;
+	attempt->out = writer_of(attempt->out_start = attempt->reply, WORK_LIGHT);
+	attempt->kept = 0;
+	handler_begin(call, attempt, attempt->commands->command->verb, key_database(request->key));
+	call->direct = direct;
+	handler_invoke(call, &attempt->commands->args, attempt->delegation.resp3, &attempt->out);
 	CHECK(call->opened == call->last_opened);
 	if (call->opened && (collection = &call->opened->collection)->has_changed) {
 		collection_apply(collection);
@@ -247,24 +227,4 @@ direct_commit(struct attempt *attempt, const struct direct *direct)
 	}
 	serve_count(serve, COUNTER_DELEGATED_RUN);
 	return true;
-}
-
-/* --- reading anywhere ------------------------------------------------------------------------- */
-
-bool
-direct_read(struct attempt *attempt, const struct item *item, struct writer out)
-{
-	const struct resp_args *args = &attempt->commands->args;
-	struct direct direct;
-
-	if (!attempt->is_single || !resp_reads_one_collection(attempt->commands->command) ||
-	    args->count > args->held || (item && item->value_len > FOUND_LEN_MAX))
-		return false;
-	direct.found = (struct item *)(uintptr_t)item;
-	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);
-	invoke(attempt, &direct, out);
-	if (direct.call.error)
-		return attempt_reply_error(attempt, direct.call.error, &attempt->out) == OP_STATUS_OK;
-	attempt->out = direct.call.out;
-	return !call_has_failed(&direct.call) && !direct.call.out.failed;
 }

@@ -12,8 +12,12 @@
 #ifndef SERVE_REDIS_RUN_DIRECT_H
 #define SERVE_REDIS_RUN_DIRECT_H
 
+#include "base/prefetch.h"
 #include "serve/redis/run/attempt.h"
 #include "serve/redis/run/call.h"
+
+/* With more, reading and writing the value would probably exceed WORK_LIGHT. */
+enum { FOUND_LEN_MAX = WORK_LIGHT / 2 };
 
 struct direct {
 	struct item *found;           /* NULL: the key is missing */
@@ -26,11 +30,15 @@ bool direct_prepare(struct attempt *attempt, struct direct *direct) ON_WORKER;
 /* Publishes or stages the result, and counts it. Returns false if it gives up. */
 bool direct_commit(struct attempt *attempt, const struct direct *direct) ON_WORKER;
 
-/*
- * Instead of both, for a read whose key the caller has found, or missed: makes `out` the attempt's reply, and counts
- * nothing. Any worker may call it for an item without pages. Returns false if it gives up.
- */
-bool direct_read(struct attempt *attempt, const struct item *item, struct writer out) ON_WORKER;
+/* A binary search would wait for one cache miss after the other. The burst has asked for the first lines. */
+static inline void
+direct_prefetch(struct view value)
+{
+	enum { PREFETCHED_LEN_MAX = 2048 };
+
+	for (uint32_t at = 448; at < value.len && at < PREFETCHED_LEN_MAX; at += 64)
+		prefetch_read(value.data + at);
+}
 
 static inline void
 direct_undo(struct attempt *attempt)

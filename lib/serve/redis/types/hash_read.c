@@ -5,15 +5,27 @@
 void
 handle_hash_field(struct call *call)
 {
-	struct collection *hash = call_open_members(call, 1, TYPE_HASH);
-	struct element value;
+	const struct found found = call_find_typed(call, 1, TYPE_HASH);
+	struct hash_spot spot = { 0 };
+	struct element value = { 0 };
+	bool exists;
 
-	if (call->verb == RESP_HGET)
-		reply_fields(call, hash, call->args + 2, 1, FORM_VALUES);
-	else if (collection_find_field(hash, call->args[2], &value))
-		reply_integer(call, call->verb == RESP_HSTRLEN ? value.member.len : 1);
+	if (found.is_paged && call->verb == RESP_HGET) {
+		reply_fields(call, call_open_found(call, &found), call->args + 2, 1, FORM_VALUES);
+		return;
+	}
+	if (found.is_paged) {
+		exists = collection_find_field(call_open_found(call, &found), call->args[2], &value);
+	} else { /* the most frequent read of all, for which a collection would only add work */
+		exists = workspace_charge(&call->space, found.value.len) && hash_find(found.value, call->args[2], &spot);
+		value.member = spot.value;
+	}
+	if (call->verb != RESP_HGET)
+		reply_integer(call, call->verb == RESP_HSTRLEN ? value.member.len : exists);
+	else if (exists)
+		reply_bulk(call, value.member);
 	else
-		reply_integer(call, 0);
+		reply_null(call);
 }
 
 /* HMGET key field... */
