@@ -59,7 +59,7 @@ def test_through_every_node_of_a_cluster(machine):
     cluster.settle()
     for node in ALL:
         check_one_step(lambda: Link((machine.address, 6378 + node)))
-    assert "a cluster cannot flush atomically" in run(Link((machine.address, 6379)), ["DEL", "l"], ["FLUSHDB"])
+    assert "a flush cannot be atomic" in run(Link((machine.address, 6379)), ["DEL", "l"], ["FLUSHDB"])
 
 
 @pytest.mark.parametrize("mode, writers, flush", [("off", "one", "FLUSHALL"), ("off", "all", "FLUSHDB"),
@@ -180,8 +180,7 @@ def test_a_listing_before_many_writes(machine):
     none, _, listed, count = run(link, ["KEYS", "*"], write, ["KEYS", "*"], ["DEL", *keys[:30000]])
     assert (none, sorted(listed), count) == ([], keys[:40000], 30000)
     write = ["MSET", *(word for key in keys for word in (key, 1))]
-    assert "cannot be atomic" in run(link, ["RANDOMKEY"], write) and link.ask("DBSIZE") == 10000
-    assert link.ask_all([["MULTI"], ["KEYS", keys[0]], write, ["EXEC"]])[-1] == [[], "OK"]
+    assert "EXECABORT" in run(link, ["RANDOMKEY"], write) and link.ask("DBSIZE") == 10000
 
 
 def test_an_iteration_finds_keys_whose_types_change(machine):

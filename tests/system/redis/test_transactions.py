@@ -136,14 +136,11 @@ def test_beyond_a_limit_a_transaction_changes_nothing(machine):
         execute(client, [("SAVE",)])
 
 
-@pytest.mark.parametrize("options, refusal", [(("--writers=one",), "cannot be atomic"),
-                                              (("--writers=all",), "CROSSSLOT|same slot"),
-                                              (("--writers=all", "--resp.non-atomic=all"), None)])
-def test_more_watched_keys_than_a_pass_holds(machine, options, refusal):
-    """An early flush keeps a transaction from being delegated, so its guards take passes of their own."""
-    start(machine, "off", "--workers=2", "--float-lcores", *options)
+@pytest.mark.parametrize("writers", ["one", "all"])
+def test_more_watched_keys_than_a_pass_holds(machine, writers):
+    start(machine, "off", "--workers=2", "--float-lcores", f"--writers={writers}")
     client, other = (redis.Redis(machine.address, db=2, single_connection_client=True) for _ in range(2))
-    keys = [f"key{i}" for i in range(300)]
+    keys = [f"{{count}}{i}" for i in range(300)]
 
     def execute(changed, *queue):
         with client.pipeline() as pipe:
@@ -159,12 +156,8 @@ def test_more_watched_keys_than_a_pass_holds(machine, options, refusal):
     assert execute(None) == []
     for changed in (keys[0], keys[64], keys[-1]):
         with pytest.raises(redis.WatchError):
-            execute(changed, *([] if refusal else [("FLUSHDB",), ("INCR", "count")]))
-    if refusal:
-        with pytest.raises(redis.ResponseError, match=refusal):
-            execute(None, ("FLUSHDB",), ("INCR", "count"))
-    else:
-        assert execute(None, ("FLUSHDB",), ("INCR", "count"))[1] == 1
-    assert other.get("count") == (None if refusal else b"1")
+            execute(changed, ("FLUSHDB",), ("INCR", "count"))
+    assert execute(None, ("FLUSHDB",), ("INCR", "count"))[1] == 1
+    assert other.keys() == [b"count"]
     with pytest.raises(redis.ResponseError, match="at most 768 KiB"):
         client.pipeline().watch(*(f"{i:1000}" for i in range(800)))

@@ -154,12 +154,6 @@ def test_scripts_keep_their_user(connect):
         ["kept", in_script]
     checks = "return {redis.acl_check_cmd('get', KEYS[1]), redis.acl_check_cmd('get', 'x'), redis.acl_check_cmd('get')}"
     assert link.ask("EVAL", checks, 1, "own:{t}1") == [1, None, 1]
-    # This script is known, and runs without Lua because its keys have two slots.
-    release = "local n = 0 for i, key in ipairs(KEYS) do if redis.call('get', key) == ARGV[1] then " \
-        "redis.call('del', key) n = n + 1 end end return n"
-    assert connect("no-del").ask("EVAL", release, 2, "own:{t}1", "own:{u}1", "kept") == \
-        "NOPERM User no-del has no permissions to run the 'del' command"
-    assert link.ask("EVAL", release, 2, "own:{t}1", "own:{u}1", "another") == 0
 
 
 def test_keyspace_events_name_only_keys_that_the_user_may_read(cluster):

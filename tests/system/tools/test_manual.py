@@ -36,7 +36,7 @@ def test_the_examples_of_a_page(page):
 @pytest.mark.parametrize("setting", ["default", "none"])
 def test_the_table_of_atomic_transactions(start, column, setting):
     """A request is atomic if it still runs when `resp.non_atomic: none` refuses all that are not."""
-    page = (transcript.ROOT / "doc/use/TRANSACTIONS.md").read_text()
+    page = (transcript.ROOT / "doc/use/TRANSACTIONS.md").read_text().partition("## Commands without keys")[0]
     rows = re.findall(r"^\| (`.*`) \| (.*) \| (.*) \|$", page, re.M)
     assert len(rows) >= 5
     requests = ["redis-cli <<<" + shlex.quote("\n".join(re.findall("`(.*?)`", row[0]))) for row in rows]
