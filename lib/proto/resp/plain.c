@@ -157,7 +157,7 @@ compose_other(struct resp_compose *c, const struct request *request, const struc
 	    response->value.len - 1 >= OUTQ_PIN_MIN - 1 || (c->reply->facts->ring && request->op != OP_QUERY) ||
 	    (resp_command(request->verb)->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED ||
 	    response->value.data[0] == '-' || /* it may name a limit (refusal.h) */
-	    delegation_of(request).feeds_waiters || ns >= meter->notable_ns)
+	    (request->op != OP_QUERY && delegation_of(request).feeds_waiters) || ns >= meter->notable_ns)
 		return false;
 	put_bytes(&c->out, response->value.data, response->value.len);
 	resp_count_call(c, request->verb, ns);

@@ -8,8 +8,10 @@ import loopback
 from test_clients_redis import CLIENTS
 
 PROGRAMS = {name: entry for name, entry in CLIENTS.items() if name not in ("first-words", "200-connections")}
-SPAN_SLOTS = set()  # with their transactions
-OWN_SCRIPTS = set()  # that no node knows
+SPAN_SLOTS = {"celery", "django-redis", "sidekiq"}  # with their transactions; QUEUES.md has hash tags for Celery
+# These have scripts that no node knows.
+OWN_SCRIPTS = {"bullmq", "fastify-limiter", "laravel-limiters", "laravel-queue", "redis-py", "redis-py-hiredis",
+               "symfony-lock"}
 
 
 @contextlib.contextmanager
@@ -30,11 +32,11 @@ def plain_without_scripts():
         yield end
 
 
-def run(end, name, **how):
+def run(end, name):
     program, arguments, wanted = PROGRAMS[name]
     clients.have(*wanted)
     end.run("redis-cli", "-h", "H", "-p", "R", "flushall")
-    end.program(program, "resp", *arguments, **how)
+    end.program(program, "resp", *arguments)
 
 
 @pytest.mark.parametrize("name", sorted({*PROGRAMS} - SPAN_SLOTS))

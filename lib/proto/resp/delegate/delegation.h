@@ -53,8 +53,9 @@ enum delegation_bit {
 /*
  * All zero for a request of another operation. A composer may get a refused request as OP_ANSWERED. But an answered
  * request may also have been an OP_PART, whose offset lies beyond its value.
+ * Most callers want one field, and inlining leaves the others out.
  */
-static inline struct delegation
+static inline __attribute__((always_inline)) struct delegation
 delegation_of(const struct request *request)
 {
 	const uint64_t bits = request->handle;
