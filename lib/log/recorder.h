@@ -145,6 +145,8 @@ struct recorder {
 	uint8_t *block;        /* of changes */
 	uint64_t fences[SCOPE_COUNT]; /* of a single node, as the log has them since the last checkpoint began */
 	uint64_t delayed_flush; /* the store's (store/flush.h), as of the last comparison of fences */
+	uint64_t floor;         /* of flushes, as the last group has it */
+	bool owes_flush;        /* it has passed the staged write of a flush since that group */
 	uint64_t group_bytes;  /* of the blocks that the next one continues */
 	uint64_t large_upto;   /* writer.bytes behind the last large group, while commits may still wait for it; or 0 */
 	uint64_t sync_grace_ns; /* the running sync of such a group counts as progress until then */

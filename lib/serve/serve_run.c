@@ -27,43 +27,8 @@
 #include "serve/replica_read.h"
 #include "serve/room.h"
 #include "serve/route.h"
-#include "serve/state.h"
+#include "serve/run.h"
 #include "store/reap.h"
-
-/*
- * The burst is taken in batches of LOOKUP_BATCH_MAX requests: one bulk lookup for
- * the keys a batch reads, then its requests in order. A read that follows a write
- * of the same key finds it: in a later batch by itself, in the same batch by
- * looking up again (`written` names the digests in doubt), and when the write was
- * mailed to another worker by being mailed after it (`mailed`).
- */
-struct run {
-	struct serve *serve;
-	struct burst *burst;
-	const struct now *now;
-	struct frame *frame;  /* of the request at hand */
-	struct frame *next;   /* the frame after it */
-	uint32_t frame_end;   /* behind its last request */
-	uint32_t from;        /* its requests before this one have been answered by another worker */
-	uint64_t written;     /* digests written in this batch, one bit each of 64 */
-	bool tight;           /* the burst's datagrams may want more than is free */
-	bool watched;         /* somebody is told which keys change, and by whom */
-	bool rare;            /* tight, watched, copied or beside a long step: see begin_rare_frame() */
-	bool in_step;         /* between shard_begin_step() and shard_end_step() */
-	uint32_t overlapped;  /* shards whose lookups have overlapped a step; their reads go to the owner */
-	uint64_t careful;     /* not 0: all reads take read_again(), as for `overlapped` or staged writes */
-	uint32_t wait_from;   /* writes from this request on wait for room or budget, in a mail to this worker itself */
-	uint32_t planned_end; /* the budget was planned for the requests before this one */
-	uint32_t barred;      /* requests before this one are not run: their guard has failed, */
-	bool has_turn;        /* the frame's mail has just left the budget's queue */
-	uint8_t why;          /* with this status; OK: they wait behind a request that is deferred */
-	uint64_t mailed;      /* digests of this frame's mailed writes, likewise */
-	uint32_t lengths;     /* of all values so far, joined by OR */
-	struct hand_over over; /* their mails */
-	struct command_turn commands;
-	struct read_tally tally;
-	uint64_t mis_steered, mail_run;
-};
 
 /*
  * Slot and shard of the request's key; whether it is to be looked up. A write
@@ -211,20 +176,6 @@ skip(struct run *run, struct request *request, struct response *response)
 	respond(response, run->why);
 }
 
-/* Plans a datagram from the wire when its first rewrite is reached, so that GET and SET pay nothing for that. */
-static ON_WORKER void __attribute__((noinline))
-plan_datagram(struct run *run, uint32_t place)
-{
-	struct budget_slice slice;
-
-	run->planned_end = run->frame_end;
-	if (run->frame->turn || run->frame->datagram->mail || place >= run->wait_from)
-		return;
-	slice = budget_plan_frame(run->serve, run->burst, run->frame, place);
-	budget_charge_writes(run->serve, run->now, slice.work);
-	run->wait_from = place + slice.count;
-}
-
 /* A write of this worker's own that has to wait. */
 static ON_WORKER void __attribute__((noinline))
 postpone_write(struct run *run, struct request *request, struct response *response)
@@ -266,43 +217,6 @@ write_in_step(struct run *run, const struct request *request, uint32_t place, st
 	run->in_step = request->options & REQUEST_JOINS_NEXT;
 	if (!run->in_step)
 		shard_end_step(run->serve->shard);
-}
-
-/* The mail's frame does not run in this round. */
-static void
-return_mail(struct run *run, const struct mail *mail)
-{
-	run->frame->travels = true;
-	run->frame->travel_to = (uint8_t)run->serve->config.worker;
-	run->frame->travel_from = mail->first_op;
-}
-
-/* Requests of other slices of a mail are neither executed nor answered now. */
-static void
-leave_out(struct run *run, uint32_t from, uint32_t end)
-{
-	for (uint32_t i = from; i < end; i++) {
-		run->burst->requests[i].flags |= REQUEST_FOREIGN;
-		run->burst->requests[i].op = OP_NONE;
-	}
-}
-
-/* The mail runs up to request `end` now, and continues later. */
-static void
-pause_mail(struct run *run, struct mail *mail, uint32_t end)
-{
-	struct frame *frame = run->frame;
-
-	if (end == run->from) {
-		return_mail(run, mail);
-	} else if (frame->service == SERVICE_MEMCACHED) {
-		run->wait_from = end; /* it may travel to another worker before that */
-		return;
-	} else {
-		leave_out(run, end, run->frame_end);
-		frame->travel_from = (uint16_t)(end - frame->first);
-	}
-	mail->budget = MAIL_PAUSED;
 }
 
 /* --- requests that run as attempts (redis/run/command.h) ---------------------------------------- */
@@ -352,29 +266,13 @@ end_attempt(struct run *run, bool has_run, struct request *request, uint32_t pla
 		run->tight = room_is_tight(run->serve);
 		run->rare |= run->tight;
 	} else if (mail) {
-		pause_mail(run, mail, place);
+		run_pause_mail(run, mail, place);
 	} else {
 		run->frame->rereads = true; /* stream_keep() leaves them unanswered, like deferred reads */
 		run->barred = run->frame_end;
 		run->why = OP_STATUS_OK;
 		skip(run, request, response);
 	}
-}
-
-/*
- * The mail has just committed a large step. Its requests from `end` on wait until that is installed. So does its reply,
- * here or in commit_wait.h, because the invalidations of tracked keys must not follow it.
- */
-static void
-await_installation(struct run *run, uint32_t end)
-{
-	struct mail *mail = run->frame->datagram->mail;
-
-	if (!mail || (end == run->frame_end && run->serve->commit_wait))
-		return;
-	mail->step.waits = true;
-	if (mail->budget != MAIL_PAUSED || end < run->frame->first + run->frame->travel_from)
-		pause_mail(run, mail, end);
 }
 
 /* A transaction, a script or a large command. */
@@ -394,7 +292,7 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 	if (__builtin_expect(run->watched, 0))
 		track_foreign_author(serve, run->frame, NULL);
 	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
-		await_installation(run, place + 1);
+		run_await_installation(run, place + 1);
 	if (serve_shares_writes(serve))
 		shard_group(serve->shard, true); /* for the pass's next writes */
 }
@@ -422,7 +320,7 @@ run_as_attempt(struct run *run, struct request *request, uint32_t place, struct 
 	}
 	end_attempt(run, has_run, request, place, response);
 	if (serve->steps.is_closed && shard_is_installing(serve->shard))
-		await_installation(run, place + 1);
+		run_await_installation(run, place + 1);
 }
 
 /* The key may have expired since a long step began, which must be claimed all the same. */
@@ -466,7 +364,7 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 	struct route route = route_worker(serve, request);
 
 	if (__builtin_expect(budget_may_rewrite(1ull << request->op % OP_NUMBERS), 0) && place >= run->planned_end)
-		plan_datagram(run, place);
+		run_plan_datagram(run, place);
 	if (route.to == ROUTE_NOBODY) {
 		respond(response, route.status);
 	} else if (route.worker != serve->config.worker) {
@@ -732,84 +630,6 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 	}
 }
 
-static ON_WORKER struct budget_slice
-plan_frame(struct run *run)
-{
-	uint32_t count = run->frame_end - run->from;
-
-	if (!budget_applies(run->burst->requests + run->from, count))
-		return (struct budget_slice){ count, 0 };
-	return budget_plan_frame(run->serve, run->burst, run->frame, run->from);
-}
-
-static bool
-meets_long_step(const struct run *run)
-{
-	return __builtin_expect(run->serve->steps.is_running, 0) &&
-	    step_queue_delays(run->serve, run->burst->requests + run->from, run->frame_end - run->from);
-}
-
-/* Runs as much of a mail as the budget allows. If that finds no room, the mail goes back to the mailbox. */
-static ON_WORKER void
-begin_mail(struct run *run, struct mail *mail)
-{
-	struct budget_slice slice;
-
-	run->from += mail->first_op;
-	if (run->frame->travels)
-		return;
-	if (run->frame->service != SERVICE_MEMCACHED)
-		leave_out(run, run->frame->first, run->from);
-	if (mail->budget == MAIL_REFUSED) {
-		run->wait_from = run->from;
-		return;
-	}
-	if (meets_long_step(run) && !step_queue_is_owner(run->serve, mail)) {
-		mail->step.waits = true;
-		pause_mail(run, mail, run->from);
-		return;
-	}
-	slice = plan_frame(run);
-	if (room_lacks(run->serve, run->now, run->burst->requests + run->from, slice.count) &&
-	    room_waits(run->serve, run->now, mail)) {
-		return_mail(run, mail);
-		return;
-	}
-	run->has_turn = mail->budget == MAIL_GRANTED;
-	mail->budget = MAIL_RUNNING;
-	if (slice.work != 0)
-		budget_charge_writes(run->serve, run->now, slice.work);
-	if (run->from + slice.count < run->frame_end) {
-		mail->room_since_ns = 0; /* each slice may wait for room */
-		pause_mail(run, mail, run->from + slice.count);
-	}
-}
-
-/* If a datagram finds no room, its writes for this worker wait. Passes were asked about before (ask.h). */
-static ON_WORKER void
-wait_for_room(struct run *run)
-{
-	if (!run->frame->turn && !run->frame->travels &&
-	    room_lacks(run->serve, run->now, run->burst->requests + run->from, plan_frame(run).count) &&
-	    run->serve->mails.out < MAILS_MAX)
-		run->wait_from = run->from;
-}
-
-static ON_WORKER void
-begin_rare_frame(struct run *run, struct mail *mail)
-{
-	if (serve_shares_writes(run->serve))
-		shard_group(run->serve->shard, true); /* a transaction is one frame */
-	if (run->watched)
-		track_author(run->serve, run->frame);
-	if (mail)
-		begin_mail(run, mail);
-	else if (meets_long_step(run))
-		run->wait_from = run->from; /* a pass gets here only if there was no memory to wait in */
-	else if (run->tight)
-		wait_for_room(run);
-}
-
 static ON_WORKER void
 next_frame(struct run *run, uint32_t place)
 {
@@ -825,7 +645,7 @@ next_frame(struct run *run, uint32_t place)
 	run->over.workers = 0;
 	run->wait_from = UINT32_MAX;
 	if (__builtin_expect(frame->datagram->mail || run->rare, 0))
-		begin_rare_frame(run, frame->datagram->mail);
+		run_begin_rare_frame(run, frame->datagram->mail);
 }
 
 static ON_WORKER void
