@@ -89,6 +89,31 @@ a_write_that_missed_an_evicted_key_keeps_it_from_returning(void **state)
 	node_talk("DBSIZE\r\n", ":0\r\n");
 }
 
+/* Worker 0 stands within a transaction that has flushed, while the log takes a write of worker 1. */
+static void
+the_log_has_no_flush_before_its_transaction_is_submitted(void **state)
+{
+	struct slot_set all;
+
+	(void)state;
+	memset(&all, 0xff, sizeof all);
+	start(PERSISTENCE_BATCH);
+	node_talk("SET a old\r\n", "+OK\r\n");
+	for (uint8_t scope = SCOPE_ALL; scope <= scope_of_database(0); scope++) {
+		struct rig_stream *other = &rig_streams[1];
+
+		assert_true(scope == SCOPE_ALL ? store_flush_staged(rig.store, 0, &rig.now, 0) :
+		    store_flush_slots(rig.store, 0, scope, &all, 0));
+		rig_write(other, "SET ");
+		rig_write(other, rig_key_of(1, scope));
+		rig_write(other, " new\r\n");
+		rig_poll(1);
+		node_record();
+		restart_after(10);
+		node_talk("GET a\r\nDBSIZE\r\n", scope == SCOPE_ALL ? "$3\r\nold\r\n:2\r\n" : "$3\r\nold\r\n:3\r\n");
+	}
+}
+
 static void
 a_log_that_the_node_has_served_without_is_not_loaded(void **state)
 {
@@ -539,6 +564,7 @@ main(void)
 		TEST(a_date_that_went_back_drops_expiring_items_for_good),
 		TEST(a_delayed_flush_happens_after_a_restart_unless_a_later_one_replaced_it),
 		TEST(a_write_that_missed_an_evicted_key_keeps_it_from_returning),
+		TEST(the_log_has_no_flush_before_its_transaction_is_submitted),
 		TEST(a_log_that_the_node_has_served_without_is_not_loaded),
 		TEST(the_snapshot_of_a_stop_outlives_a_power_loss_in_the_next_run),
 		TEST(a_save_stays_until_the_next_one),
