@@ -177,8 +177,15 @@ resp_plain_compose(struct resp_compose *c, uint32_t i)
 		return false;
 	if (request->local != RESP_REPLY_COMPOSED)
 		return compose_other(c, request, response);
-	if (response->status != OP_STATUS_OK || meter->share_ns >= meter->notable_ns)
+	if (meter->share_ns >= meter->notable_ns)
 		return false;
+	if (response->status != OP_STATUS_OK) {
+		if (response->status != OP_STATUS_NOT_FOUND || request->verb != RESP_GET)
+			return false;
+		resp_count_call(c, RESP_GET, meter->share_ns);
+		resp_null(c);
+		return true;
+	}
 	if (request->verb == RESP_GET && response->value.len - 1 < OUTQ_PIN_MIN - 1 && response->client_flags == 0) {
 		resp_count_call(c, RESP_GET, meter->share_ns);
 		put_value(&c->out, response->value);

@@ -168,7 +168,7 @@ find(struct call *call, struct view key, struct found *found)
 	found->expiry_ms = item_expiry_ms(item);
 	found->version = item->version;
 	found->value = item_value(item);
-	found->type = type_of(found->client_flags, found->value);
+	found->type = found->is_paged ? type_of_flags(found->client_flags) : type_of(found->client_flags, found->value);
 }
 
 static void

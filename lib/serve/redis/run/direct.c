@@ -32,8 +32,11 @@ is_everyday(const struct attempt *attempt)
 	const struct resp_command *command = attempt->commands->command;
 	const struct resp_args *args = &attempt->commands->args;
 	const struct view name = key_name(attempt->request->key);
-	const uint32_t key = only_key(command, args);
+	uint32_t key;
 
+	if (request_is_handled_read(attempt->request) && attempt->request->local == RESP_REPLY_SINGLE)
+		return args->count == args->held; /* this node's parser has checked the rest */
+	key = only_key(command, args);
 	return key > 0 && command->type != TYPE_STRING && command->type != TYPE_ANY && args->count == args->held &&
 	    (attempt->request->op == OP_COMMAND) == ((command->flags & RESP_FLAG_WRITE) != 0) &&
 	    name.len == args->at[key].len && (name.data == args->at[key].data || view_equal(name, args->at[key]));
