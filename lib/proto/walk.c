@@ -29,7 +29,8 @@ walk_in_step(uint64_t cursor, const struct ring_snapshot *ring, uint16_t self)
 	const struct walk walk = walk_of_cursor(cursor);
 	const uint64_t epoch = ring->topology.epoch;
 	const uint16_t member = ring->topology.members[self].index;
-	const bool is_valid = walk.member == member && ((epoch - walk.epoch) & EPOCH_MASK) <= epoch - ring->leaders_epoch;
+	const bool is_valid =
+	    walk.member == member && ((epoch - walk.epoch) & EPOCH_MASK) <= epoch - ring->leaders_epoch;
 
 	return (struct walk){ .position = is_valid ? walk.position : 0, .member = member & MEMBER_MASK,
 		.epoch = epoch & EPOCH_MASK, .started = true };

@@ -110,8 +110,9 @@ judge_key(const struct serve *serve, const struct request *request, struct repli
 	    serve->now.mono_ns >= atomic_load_explicit(&leader->granted_ns, memory_order_acquire))
 		return COUNTER_FORWARDED_READS_NOT_READY;
 	*margin_ms = atomic_load_explicit(&leader->margin_ms, memory_order_relaxed);
-	return replica_is_committed(leader, mark) ||
-	    (request->op == OP_QUERY && MUTATED(&serve->config, HANDLER_READS_IN_DOUBT)) ? STAYS : COUNTER_FORWARDED_READS_IN_DOUBT;
+	if (MUTATED(&serve->config, HANDLER_READS_IN_DOUBT) && request->op == OP_QUERY)
+		return STAYS;
+	return replica_is_committed(leader, mark) ? STAYS : COUNTER_FORWARDED_READS_IN_DOUBT;
 }
 
 static bool

@@ -176,7 +176,7 @@ def fresh(pair):
 
 
 def alike(args, theirs, ours):
-    """A script that reads a time to live returns it as the second of two. An error names the line of the text that has run."""
+    """A script that reads a time to live returns it as the second of two. Errors may name other lines."""
     if args[0] not in ("EVAL", "EVAL_RO"):
         return same(args, theirs, ours)
     if theirs[:1] == b"-":

@@ -91,7 +91,8 @@ add_command(char *commands, char *results, uint32_t *database)
 
 		APPEND(commands, is_all ? "FLUSHALL\n" : "FLUSHDB\n");
 		APPEND(results, "+OK\r\n");
-		memset(is_all ? run.values[0] : run.values[*database], 0, is_all ? sizeof run.values : sizeof run.values[0]);
+		memset(is_all ? run.values[0] : run.values[*database], 0,
+		    is_all ? sizeof run.values : sizeof run.values[0]);
 		run.has_anchor &= !is_all && *database != 0;
 	}
 }

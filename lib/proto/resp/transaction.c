@@ -211,7 +211,8 @@ describe_limit(const struct resp_run *run)
 static void
 put_replies(struct resp_compose *c, const struct resp_run *run)
 {
-	const struct resp_survey *survey = run->requests->local == RESP_REPLY_DELEGATED ? &c->state->memory->survey : NULL;
+	const struct resp_survey *survey =
+	    run->requests->local == RESP_REPLY_DELEGATED ? &c->state->memory->survey : NULL;
 	const struct delegation sent = delegation_of(run->requests);
 
 	resp_array(&c->out, sent.command_count);
