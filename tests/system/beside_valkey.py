@@ -48,13 +48,14 @@ class Pair:
 
 
 def start_nodes(machine, kind):
+    """The nodes take transactions across slots, as Valkey does."""
     if kind == "cluster":
         cluster = Cluster(machine)
-        cluster.settings.update({"memory": "1100M", "cluster.lease-time": "500ms"})
+        cluster.settings.update({"memory": "1100M", "cluster.lease-time": "500ms", "resp.non_atomic": "plain"})
         cluster.found()
         return [(machine.address, 6378 + node) for node in ALL]
     workers = ("--workers=2", "--float-lcores", "--writers=all") if kind == "workers" else ()
-    machine.start(*workers, "--memory=2G").ready()
+    machine.start(*workers, "--memory=2G", "--resp.non_atomic=plain").ready()
     return [(machine.address, 6379)] * 3
 
 

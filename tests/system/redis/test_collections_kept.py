@@ -44,7 +44,7 @@ def check_that_limits_end_whole_steps(client):
                            ("{a}hash", ("APPEND", "{a}zeros", "more")),
                            ("{a}hash", ("EVAL", "for i = 1, 6 do redis.pcall('HKEYS', KEYS[1]) end", 1, "{a}hash"))):
         for transaction in ([*commands, ("DEL", key)], [("DEL", "{a}other"), *light, *commands, ("DEL", key)]):
-            with pytest.raises(redis.exceptions.ExecAbortError, match="nothing was changed. Take a part at a time"):
+            with pytest.raises(redis.exceptions.ExecAbortError, match="nothing was changed. (Split it|Take a part)"):
                 run_all(client, transaction)
     check_that_large_keys_are_unchanged(client)
 

@@ -222,8 +222,9 @@ def check_moves(link):
     store(link, "a", [2000], "PX", 300)
     link.ask("HSETEX", "b", "EX", 900, "FIELDS", 1, "old", 1)
     moves = [["RENAME", "a", "b"], ["RENAME", "b", "c"], ["RENAME", "c", "{c}1"], ["RENAMENX", "{c}1", "{c}2"],
-             ["MULTI"], ["RENAME", "{c}2", "d"], ["EXEC"], ["EXPIRE", "d", 900], ["MOVE", "d", 1], ["SELECT", 1]]
-    assert link.ask_all(moves) == ["OK", "OK", "OK", 1, "OK", "QUEUED", ["OK"], 1, 1, "OK"]
+             ["MULTI"], ["RENAME", "{c}2", "{c}3"], ["EXEC"], ["RENAME", "{c}3", "d"], ["EXPIRE", "d", 900],
+             ["MOVE", "d", 1], ["SELECT", 1]]
+    assert link.ask_all(moves) == ["OK", "OK", "OK", 1, "OK", "QUEUED", ["OK"], "OK", 1, 1, "OK"]
     wait_for(lambda: link.ask("HLEN", "d") == 2000, PATIENCE, "the expiry")
     assert dates(link, "d") == expected((range(5), -1), (range(5, 2000), FAR))
 

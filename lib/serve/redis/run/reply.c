@@ -394,6 +394,7 @@ reply_all_fields(struct call *call, const struct collection *collection, enum re
 {
 	struct paged *hash = collection->paged;
 	const struct ranks all = { 0, hash ? paged_count(hash) : 0 };
+	const struct ranks walked = { 0, hash ? hash->pages.head.count : 0 }; /* expired fields cost work too */
 	struct paged_element field;
 	struct paged_walk walk;
 	uint32_t count = 0;
@@ -403,8 +404,8 @@ reply_all_fields(struct call *call, const struct collection *collection, enum re
 		return;
 	}
 	put_fields_head(call, all.to, form);
-	leave_to_attempt(call, all);
-	if (is_long_range(call, hash, all) && leave_to_parts(call, hash, all, false, form))
+	leave_to_attempt(call, walked);
+	if (is_long_range(call, hash, walked) && leave_to_parts(call, hash, all, false, form))
 		return;
 	for (paged_walk(&walk, hash, 0); paged_next(&walk, false, &field); count++) {
 		const struct element name = paged_member(&field), value = paged_content(TYPE_HASH, &field);

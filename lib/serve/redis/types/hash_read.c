@@ -21,7 +21,7 @@ handle_hash_field(struct call *call)
 		value.member = spot.value;
 	}
 	if (call->verb != RESP_HGET)
-		reply_integer(call, call->verb == RESP_HSTRLEN ? value.member.len : exists);
+		reply_integer(call, exists && call->verb == RESP_HSTRLEN ? value.member.len : exists);
 	else if (exists)
 		reply_bulk(call, value.member);
 	else
