@@ -31,13 +31,6 @@ key_of(uint32_t group, uint32_t key, char name[32])
 	snprintf(name, 32, "{pair-%u}%s", group, key == WATCHED ? "watched" : "counted");
 }
 
-/* A cluster cannot delegate a flush, so these rivals' transactions run as joined passes (proto/resp/transaction.c). */
-static bool
-is_joined(const struct sim *sim, const struct rival *rival)
-{
-	return (rival - stack_rivals(sim)->at) % 2 == 1;
-}
-
 bool
 guarded_ask(struct sim *sim, struct rival *rival)
 {
@@ -47,8 +40,8 @@ guarded_ask(struct sim *sim, struct rival *rival)
 	key_of(group_of(sim, rival), WATCHED, watched);
 	key_of(group_of(sim, rival), COUNTED, counted);
 	if (rival->watches)
-		len = snprintf(text, sizeof text, "MULTI\r\nSET %s %" PRIu64 " GET\r\nINCR %s\r\n%sEXEC\r\n", watched,
-		    rival->read + 1, counted, is_joined(sim, rival) ? "FLUSHDB bad\r\n" : "");
+		len = snprintf(text, sizeof text, "MULTI\r\nSET %s %" PRIu64 " GET\r\nINCR %s\r\nEXEC\r\n", watched,
+		    rival->read + 1, counted);
 	else
 		len = snprintf(text, sizeof text, "UNWATCH\r\nWATCH %s\r\nGET %s\r\n", watched, watched);
 	rival->in_len = 0;
@@ -100,19 +93,18 @@ count_outcome(struct sim *sim, struct rival *rival, uint32_t key, const char *an
 static void
 read_exec(struct sim *sim, struct rival *rival)
 {
-	const uint32_t flushes = is_joined(sim, rival), first = EXEC_LINE + flushes;
-	const char *exec = line_at(rival, first), *old = line_at(rival, first + 1);
+	const char *exec = line_at(rival, EXEC_LINE), *old = line_at(rival, EXEC_LINE + 1);
 	bool whole = exec && exec[0] == '*' && exec[1] != '-', value = whole && old && old[0] == '$' && old[1] != '-';
-	const char *count = line_at(rival, first + 2 + value);
+	const char *count = line_at(rival, EXEC_LINE + 2 + value);
 
-	if (!exec || (whole && (!old || !line_at(rival, first + 2 + value + flushes))))
+	if (!exec || (whole && (!old || !count)))
 		return;
 	rival->busy = rival->watches = false;
 	if (exec[0] == '*' && !whole) {
 		stack_rivals(sim)->guarded[group_of(sim, rival)].refused++;
 		return;
 	}
-	if (whole && old[0] == '$' && (value ? strtoull(line_at(rival, first + 2), NULL, 10) : 0) != rival->read)
+	if (whole && old[0] == '$' && (value ? strtoull(line_at(rival, EXEC_LINE + 2), NULL, 10) : 0) != rival->read)
 		sim_fail(sim, "a watched key was read as %" PRIu64 ", but SET GET in its transaction returned: %s",
 		    rival->read, (const char *)rival->in);
 	count_outcome(sim, rival, WATCHED, whole ? old : exec);

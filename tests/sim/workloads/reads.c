@@ -12,7 +12,7 @@
 enum {
 	BUSY_KEYS = 12, KEYS = BUSY_KEYS + 48, /* the others are read so rarely that they are evicted */
 	NODES_MAX = 5, CLIENTS_PER_NODE = 4, READ_CLIENTS = NODES_MAX * CLIENTS_PER_NODE,
-	NAME_SIZE = 32, RESULTS_MAX = 16, FILLER_KEY_LEN = 900, PAGED_LEN = 5000,
+	NAME_SIZE = 32, RESULTS_MAX = 16, FILLER_KEY_LEN = 900, PAGED_LEN = 19000,
 	NOT_A_VALUE = 1 << 20, /* the result of a write, and a value that exists only within a transaction */
 };
 
@@ -146,8 +146,9 @@ say_write(struct caller *caller, const struct key *key, uint32_t state, uint32_t
 		caller_say(caller, "SET %s %u\n", name, state);
 	else if (key->shape == SHAPE_HASH)
 		caller_say(caller, "HSET %s a %u b %u\n", name, state, state);
-	else if (key->shape == SHAPE_PAGED_HASH)
-		caller_say(caller, "HSET %s a %u b %u long %0*u\n", name, state, state, PAGED_LEN, 0);
+	else if (key->shape == SHAPE_PAGED_HASH) /* fields that are written together would stay flat */
+		caller_say(caller, "MULTI\nHSET %s long %0*u\nHSET %s a %u b %u\nEXEC\n", name, PAGED_LEN, 0,
+		    name, state, state);
 	else if (key->shape == SHAPE_SORTED_SET)
 		caller_say(caller, "ZADD %s %u a %u b\n", name, state, state);
 	else if (key->shape == SHAPE_SET)
@@ -313,6 +314,8 @@ take_reply(struct sim *sim, struct read_client *client)
 		caller_pipe(sim, &client->caller)->dead = true;
 	if (!caller_receive(sim, &client->caller))
 		return;
+	if (strstr(client->caller.text, "-WRONGTYPE")) /* no name is used for two shapes */
+		sim_fail(sim, "%s at n%u has the wrong type", client->key->name, client->caller.socket.node + 1u);
 	count = parse_results(client->caller.text, results);
 	if (client->errand == ERRAND_FLUSH)
 		end_flush(count > 0);

@@ -1,7 +1,6 @@
 #include "serve/redis/pages/storage.h"
 
 #include "base/mutation.h"
-#include "base/mutation.h"
 #include "base/prng.h"
 #include "proto/peer/feature.h"
 #include "proto/relay.h"
@@ -26,11 +25,8 @@ static ON_WORKER struct view
 find_page(struct page_source *source, const struct tree_name *name, uint32_t number)
 {
 	struct storage *storage = (struct storage *)(void *)source;
-	const struct serve_config *config = &storage->serve->config;
 	struct item *page = shard_find_page(storage->serve->shard, name, number);
 
-	for (uint32_t i = 0; MUTATED(config, HANDLER_READS_FOREIGN_PAGES) && !page && i < config->worker_count; i++)
-		page = shard_find_page(store_shard(config->store, i), name, number);
 	if (!page) {
 		storage->name = *name;
 		return view_of(NULL, 0);
