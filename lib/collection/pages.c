@@ -6,7 +6,8 @@ enum { CHANGES_WITHOUT_TABLE = 8, PLACES_MIN = 32 };
 void
 pages_open(struct pages *pages, struct workspace *space, const struct tree_head *head, bool is_stored)
 {
-	*pages = (struct pages){ .space = space, .head = *head, .is_stored = is_stored };
+	*pages = (struct pages){ .space = space, .is_stored = is_stored };
+	pages->head = *head;
 }
 
 /* --- the table of changed pages --------------------------------------------------------------- */

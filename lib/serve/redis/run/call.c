@@ -156,7 +156,7 @@ find(struct call *call, struct view key, struct found *found)
 	if (!call->direct && !call_has_failed(call) &&
 	    (call->status = attempt_find(call->attempt, key, &item)) != OP_STATUS_OK)
 		workspace_fail(&call->space, FAULT_CALLER);
-	if (item && (found->is_paged = item_is_head(item)))
+	if (item && (found->is_paged = call->direct ? call->direct->has_pages : item_is_head(item)))
 		found->head = storage_head(&call->space, key, item_value(item));
 	if (!item || call_has_failed(call) ||
 	    (found->is_paged && tree_is_spent(&found->head, call->space.source->date_ms))) {
@@ -178,6 +178,15 @@ require_type(struct call *call, struct found *found, enum value_type type)
 		return;
 	call_refuse(call, RESP_REPLY_WRONG_TYPE);
 	*found = (struct found){ .value = view_text("") };
+}
+
+/* Few commands draw numbers, so the first draw pays for the seed. */
+struct prng *
+call_random(struct call *call)
+{
+	if (call->random.state == 0)
+		call->random.state = prng_first(attempt_draw_seed(call->attempt));
+	return &call->random;
 }
 
 struct found

@@ -45,7 +45,7 @@ struct call {
 	const struct resp_scan *scan; /* instead, for hash_read.h */
 	const struct database_rules *rules;
 	struct workspace space;
-	struct prng random;
+	struct prng random; /* use call_random() */
 	enum keyspace_event event; /* of its writes, and of collections that it opens; at first the command's */
 	/* private to this folder */
 	uint64_t new_expiry_ms; /* not 0: of the collections that it opens */
@@ -62,6 +62,8 @@ struct call {
 	void handle_##handler(struct call *call) ON_WORKER;
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
+
+struct prng *call_random(struct call *call) ON_WORKER;
 
 static inline bool
 call_has_failed(const struct call *call)

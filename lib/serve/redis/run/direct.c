@@ -82,15 +82,14 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	const struct request *request = attempt->request;
 	struct call *call = &direct->call;
 	struct collection *collection;
-	bool has_pages;
 
 	if (!is_everyday(attempt) || !node_allows(attempt) || doubt_has_any(&attempt->serve->doubts))
 		return false;
 	direct->found = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
 	direct->changed = NULL;
-	has_pages = direct->found && item_is_head(direct->found);
+	direct->has_pages = direct->found && item_is_head(direct->found);
 	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);
-	if ((has_pages && !begin_pages(attempt, direct->found)) ||
+	if ((direct->has_pages && !begin_pages(attempt, direct->found)) ||
 	    (direct->found && direct->found->value_len > FOUND_LEN_MAX))
 		return false;
 	if (direct->found)
@@ -105,7 +104,7 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	if (call->opened && (collection = &call->opened->collection)->has_changed) {
 		collection_apply(collection);
 		direct->changed = call->opened;
-		if (!keeps_encoding(collection, has_pages))
+		if (!keeps_encoding(collection, direct->has_pages))
 			return false;
 	}
 	attempt->out = call->out;

@@ -21,6 +21,7 @@ enum { FOUND_LEN_MAX = WORK_LIGHT / 2 };
 
 struct direct {
 	struct item *found;           /* NULL: the key is missing */
+	bool has_pages;               /* `found` is a head */
 	const struct opened *changed; /* NULL: the key stays as it is */
 	struct call call;
 };

@@ -34,6 +34,7 @@ begin_burst(struct attempt *attempt, const struct now *now, struct direct *direc
 	storage_begin(&attempt->storage, attempt->serve, now, NULL);
 	handler_begin(&direct->call, attempt, RESP_HGET, 0);
 	direct->call.direct = direct;
+	direct->has_pages = false;
 }
 
 /* A read leaves nothing else behind in its call. */

@@ -117,8 +117,7 @@ handler_begin(struct call *call, struct attempt *attempt, enum resp_verb verb, u
 	const struct resp_command *command = resp_command(verb);
 
 	*call = (struct call){ .attempt = attempt, .verb = verb, .type = command->type, .event = command->event,
-		.database = database, .random = { prng_first(attempt_draw_seed(attempt)) },
-		.rules = &attempt->delegation.rules, .space = attempt_workspace(attempt) };
+		.database = database, .rules = &attempt->delegation.rules, .space = attempt_workspace(attempt) };
 }
 
 enum op_status

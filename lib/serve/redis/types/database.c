@@ -160,8 +160,8 @@ handle_randomkey(struct call *call)
 	struct listing listing;
 
 	begin_listing(call, &listing, NULL, REQUEST_RANDOM);
-	listing.request.version = prng_next(&call->random);
-	listing.request.handle = prng_next(&call->random);
+	listing.request.version = prng_next(call_random(call));
+	listing.request.handle = prng_next(call_random(call));
 	for (uint32_t ends = 0; listing.count == 0 && ends < 2 && read_page(call, &listing);) {
 		take_keys(call, &listing, 1);
 		listing.request.options = REQUEST_WIDE;

@@ -1,10 +1,8 @@
 /*
- * hash.c - commands that set the fields of a hash. See also members.c, random.c and hash_expiry.c.
+ * hash.c - commands that set the fields of a hash. See also hash_read.c, members.c, random.c and hash_expiry.c.
  *
  * Encodings: a small hash is one value of names and values in RESP's own form (collection/hash.h). A large one is a
  *   tree by name (collection/paged.h).
- * The other reads are no handlers, so that any worker can answer them for a small hash (proto/resp/commands/hash.c).
- *   hash_read.c has their handlers for results that exceed one value.
  */
 #include <math.h>
 

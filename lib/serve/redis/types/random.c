@@ -65,7 +65,7 @@ begin_sample(struct call *call, const struct wish *wish, uint32_t total, bool ha
 static bool
 draw(struct sample *sample, uint32_t *rank)
 {
-	struct prng *random = &sample->call->random;
+	struct prng *random = call_random(sample->call);
 	uint32_t drawn = (uint32_t)sample->drawn;
 
 	if (sample->drawn++ == sample->count || call_has_failed(sample->call))
@@ -109,7 +109,7 @@ static bool
 is_selected(struct selection *selection)
 {
 	if (selection->wanted == 0 || selection->left == 0 ||
-	    (int64_t)prng_below(&selection->call->random, selection->left--) >= selection->wanted)
+	    (int64_t)prng_below(call_random(selection->call), selection->left--) >= selection->wanted)
 		return false;
 	selection->wanted--;
 	return true;
@@ -145,7 +145,7 @@ draw_from_pages(struct call *call, const struct wish *wish, struct collection *c
 			if (is_selected(&selection) && paged_load_member(paged, &drawn))
 				take_drawn(call, wish, collection, &drawn);
 	} else {
-		while (selection.wanted > 0 && paged_sample(paged, prng_next(&call->random), &drawn) &&
+		while (selection.wanted > 0 && paged_sample(paged, prng_next(call_random(call)), &drawn) &&
 		    paged_load_member(paged, &drawn))
 			if ((!seen || collection_put(seen, drawn.element.member, 0)) && selection.wanted-- > 0)
 				take_drawn(call, wish, collection, &drawn);
