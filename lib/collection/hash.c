@@ -44,9 +44,9 @@ hash_next(struct view *rest, struct view *name, struct view *value)
 bool
 hash_has_field(struct view value)
 {
-	struct view string;
+	struct view name, content;
 
-	return take_string(&value, &string) && take_string(&value, &string);
+	return take_string(&value, &name) && take_string(&value, &content);
 }
 
 /* --- scanning --------------------------------------------------------------------------------- */

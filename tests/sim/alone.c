@@ -49,7 +49,8 @@ ask(struct user *user, const char *commands, const char *expected)
 static bool
 is_answered(struct sim *sim, struct user *user)
 {
-	user->got += pipe_read(user->pipes, user->pipe, (uint8_t *)user->replies + user->got, TEXT_SIZE - 1 - user->got);
+	user->got += pipe_read(user->pipes, user->pipe, (uint8_t *)user->replies + user->got,
+	    TEXT_SIZE - 1 - user->got);
 	user->replies[user->got] = 0;
 	if (strncmp(user->replies, user->expected, user->got) != 0)
 		sim_fail(sim, "expected \"%s\", but got \"%s\"", user->expected, user->replies);
@@ -156,7 +157,8 @@ alone_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	memset(&run, 0, sizeof run);
 	run.prng.state = seed;
 	run.now = (struct now){ .mono_ns = NS_PER_SEC, .wall_ms = serve.start_wall_ms = 1800000000000 };
-	run.workers = (struct workers){ .store = store_create(&items, &error), .count = WORKERS_MAX, .prng = &run.prng };
+	run.workers = (struct workers){ .store = store_create(&items, &error), .count = WORKERS_MAX,
+		.prng = &run.prng };
 	serve.relays = relays_create(WORKERS_MAX, PIPES_MAX);
 	CHECK(run.workers.store && serve.relays);
 	grace_enter(&run.workers.grace);

@@ -44,7 +44,8 @@ static bool
 forbids(struct rig_stream *s, enum non_atomic setting, enum kind kind)
 {
 	serve_reload(rig.workers[s->worker]->s.serve, LEVEL_DEFAULT, setting);
-	return setting == NON_ATOMIC_NONE || kind == CONDITIONAL || (kind == TRANSACTION && setting != NON_ATOMIC_PLAIN);
+	return setting == NON_ATOMIC_NONE || kind == CONDITIONAL ||
+	    (kind == TRANSACTION && setting != NON_ATOMIC_PLAIN);
 }
 
 /* `error` NULL: there is none. A refusal is no element of an array, changes nothing and ends the transaction. */

@@ -41,6 +41,17 @@ static const struct resp_command commands[RESP_VERB_COUNT] = {
 
 enum { NAME_SIZE = RESP_VERB_NAME_SIZE };
 
+/* One byte for each name, from its first eight bytes and its length. memchr() finds a command by that very quickly. */
+#define TAG(word, len) ((uint8_t)(((word) + (len)) * 0x9e3779b97f4a7c15ull >> 56))
+#define BYTE(text, i) ((uint64_t)(text "\0\0\0\0\0\0\0")[i] << 8 * (i))
+#define WORD(t) (BYTE(t, 0) | BYTE(t, 1) | BYTE(t, 2) | BYTE(t, 3) | BYTE(t, 4) | BYTE(t, 5) | BYTE(t, 6) | BYTE(t, 7))
+
+static const uint8_t tags[RESP_VERB_COUNT] = {
+#define RESP_COMMAND(suffix, text, ...) [RESP_##suffix] = TAG(WORD(text), sizeof text - 1),
+#include "proto/resp/command.def"
+#undef RESP_COMMAND
+};
+
 const struct resp_command *
 resp_command(enum resp_verb verb)
 {
@@ -130,39 +141,18 @@ has_name(const struct resp_command *command, struct view name, uint64_t word)
 	return same >= name.len;
 }
 
-/* The verbs by a hash of their names, with linear probing. */
-enum { PLACE_BITS = 11, PLACES = 1 << PLACE_BITS };
-static uint16_t by_name[PLACES];
-
-static inline uint32_t
-place_of(uint64_t word, uint32_t len)
-{
-	return (uint32_t)((word + len) * 0x9e3779b97f4a7c15ull >> (64 - PLACE_BITS));
-}
-
-static void __attribute__((constructor))
-index_names(void)
-{
-	for (uint16_t verb = RESP_NONE + 1; verb < RESP_VERB_COUNT; verb++) {
-		uint32_t place = place_of(load_le64(commands[verb].name), (uint32_t)strlen(commands[verb].name));
-
-		while (by_name[place] != RESP_NONE)
-			place = (place + 1) % PLACES;
-		by_name[place] = is_subcommand(&commands[verb]) ? RESP_NONE : verb;
-	}
-}
-
 static const struct resp_command *
-find_by_name(struct view name)
+find_by_tag(struct view name)
 {
+	const uint8_t *const end = tags + RESP_VERB_COUNT;
 	uint64_t word;
 
 	if (name.len == 0 || name.len >= NAME_SIZE)
 		return NULL;
 	word = first_word(name);
-	for (uint32_t place = place_of(word, name.len); by_name[place] != RESP_NONE; place = (place + 1) % PLACES)
-		if (has_name(&commands[by_name[place]], name, word))
-			return &commands[by_name[place]];
+	for (const uint8_t *at = tags; (at = memchr(at, TAG(word, name.len), (size_t)(end - at))) != NULL; at++)
+		if (has_name(&commands[at - tags], name, word))
+			return &commands[at - tags];
 	return NULL;
 }
 
@@ -180,7 +170,7 @@ find_subcommand(const struct resp_command *container, struct view word)
 const struct resp_command *
 resp_command_find(const struct view *args, uint32_t count, const struct resp_command **container)
 {
-	const struct resp_command *command = find_by_name(args[0]);
+	const struct resp_command *command = find_by_tag(args[0]);
 
 	*container = command && is_container(command) && count > 1 ? command : NULL;
 	return *container ? find_subcommand(command, args[1]) : command;

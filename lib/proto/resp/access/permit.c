@@ -81,8 +81,8 @@ note_denial(const struct resp_parse *p, struct acl_denial denial, struct view us
 	const struct stream_facts *facts = p->pass->facts;
 	char line[STREAM_LINE_SIZE];
 
-	stream_note_denial(facts, p->pass->now, denial, is_queued(p) || p->replayed ? ACL_IN_MULTI : ACL_TOP_LEVEL, user,
-	    view_of(line, facts->client ? resp_describe(facts, facts->client, p->pass->now, line) : 0));
+	stream_note_denial(facts, p->pass->now, denial, is_queued(p) || p->replayed ? ACL_IN_MULTI : ACL_TOP_LEVEL,
+	    user, view_of(line, facts->client ? resp_describe(facts, facts->client, p->pass->now, line) : 0));
 }
 
 bool

@@ -123,7 +123,7 @@ attempt_look_ahead(struct attempt *attempt, const struct view *names, uint32_t c
 				continue;
 			key = key_in_database(prefixed, attempt->client.database, key);
 		}
-		if (is_same_key(key, attempt->request->key) || !is_in_scope(attempt, key)) /* the burst has found that */
+		if (is_same_key(key, attempt->request->key) || !is_in_scope(attempt, key)) /* the burst found that */
 			continue;
 		places[n] = (uint8_t)i;
 		lookups[n++] = (struct lookup){ .key = key, .shard = config->worker };

@@ -17,7 +17,8 @@ handle_hash_field(struct call *call)
 	if (found.is_paged) {
 		exists = collection_find_field(call_open_found(call, &found), call->args[2], &value);
 	} else { /* the most frequent read of all, for which a collection would only add work */
-		exists = workspace_charge(&call->space, found.value.len) && hash_find(found.value, call->args[2], &spot);
+		exists = workspace_charge(&call->space, found.value.len) &&
+		    hash_find(found.value, call->args[2], &spot);
 		value.member = spot.value;
 	}
 	if (call->verb != RESP_HGET)
