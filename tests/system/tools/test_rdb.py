@@ -426,8 +426,9 @@ def test_a_long_dump_shows_one_moment_and_has_no_limit(machine):
 @pytest.mark.long
 def test_large_values_are_renamed_to_other_slots(machine, layout):
     if layout == "cluster":
-        cluster_of(machine, **{"resp.cluster": "off"})
-    link = link_to(machine, 2) if layout == "cluster" else node_of(machine, *TWO, "--writers=all")
+        cluster_of(machine, **{"resp.cluster": "off", "resp.non_atomic": "plain"})
+    link = link_to(machine, 2) if layout == "cluster" else \
+        node_of(machine, *TWO, "--writers=all", "--resp.non_atomic=plain")
     fill(link, 50000)
     before = contents(link)
     for key in (key for _, key in before if b"large" in key):
