@@ -66,7 +66,7 @@ uint32_t read_idle_s(const struct now *now, const struct item *item);
 void read_note(const struct now *now, const struct item *item);
 
 /* Counts a handler's read of an item, or its miss. */
-static inline void
+static inline ON_WORKER void
 read_use(struct read_tally *tally, const struct now *now, const struct item *item)
 {
 	tally->gets++;

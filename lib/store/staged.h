@@ -139,7 +139,7 @@ bool staged_forget(struct shard *shard, uint64_t digest, struct view key);
  * none, if there is no room now.
  */
 bool staged_flush(struct shard *shard, enum change_kind kind, uint32_t scopes, const struct slot_set *slots,
-    uint64_t version, uint64_t due_ms);
+    uint64_t version, uint64_t due_ms) ON_WORKER;
 
 /* Within a step: other workers read nothing of the shard until the step is published. */
 void shard_hold_readers(struct shard *shard);

@@ -78,7 +78,7 @@ def test_random_pipelines(pair, request, proto):
         untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M))
     untested -= {"SLIPRING_XLOAD", "SLIPRING_HLOAD", "HGETDEL", "HGETEX", "HSETEX"}  # test_resp_field_expiry.py
     untested -= {"SLIPRING_ADOPT", "SLIPRING_FLAGS"}  # test_large_elements.py, test_large_items.py
-    untested -= {"HGET", "HMGET", "HEXISTS", "HSTRLEN", "HKEYS", "HVALS", "MSETNX"}  # test_resp.py
+    untested -= {"HGET", "HMGET", "HEXISTS", "HSTRLEN", "HKEYS", "HVALS", "HSCAN", "MSETNX"}  # test_resp.py
     untested -= {"MSETEX", "DELEX", "DIGEST"}  # test_resp_newer.py
     untested -= {"DUMP", "RESTORE", "RESTORE_ASKING", "SLIPRING_DUMP", "SLIPRING_EXPORT",
                  "SLIPRING_LOAD"}  # see test_rdb.py

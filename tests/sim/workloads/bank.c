@@ -187,7 +187,7 @@ static void
 check_reply(struct sim *sim, const struct teller *teller)
 {
 	struct transfer transfer = { .fate = REFUSED };
-	const char *reply = teller->text, *limit = teller->watches ? "more data than one step" : "reply limit";
+	const char *reply = teller->text, *limit = teller->watches ? "more than one step may" : "reply limit";
 
 	while (reply[0] == '+')
 		reply = strchr(reply, '\n') + 1;

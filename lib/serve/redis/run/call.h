@@ -63,7 +63,7 @@ struct call {
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
 
-struct prng *call_random(struct call *call) ON_WORKER;
+struct prng *call_random(struct call *call);
 
 static inline bool
 call_has_failed(const struct call *call)
