@@ -52,6 +52,13 @@ static const uint8_t tags[RESP_VERB_COUNT] = {
 #undef RESP_COMMAND
 };
 
+/* Where the search begins, for each initial from A to Z. Commands with other initials could have the same tag. */
+static const uint16_t first_by_initial[32] = {
+	0, RESP_ACL, RESP_BGREWRITEAOF, RESP_CLIENT, RESP_DBSIZE, RESP_ECHO, RESP_FLUSHALL, RESP_GEOADD, RESP_HDEL,
+	RESP_INCR, RESP_KEYS, RESP_KEYS, RESP_LASTSAVE, RESP_MEMORY, RESP_OBJECT, RESP_OBJECT, RESP_PERSIST, RESP_QUIT,
+	RESP_RANDOMKEY, RESP_SADD, RESP_TIME, RESP_UNLINK, RESP_WAIT, RESP_WAIT, RESP_XACK, RESP_ZADD, RESP_ZADD,
+};
+
 const struct resp_command *
 resp_command(enum resp_verb verb)
 {
@@ -150,7 +157,8 @@ find_by_tag(struct view name)
 	if (name.len == 0 || name.len >= NAME_SIZE)
 		return NULL;
 	word = first_word(name);
-	for (const uint8_t *at = tags; (at = memchr(at, TAG(word, name.len), (size_t)(end - at))) != NULL; at++)
+	for (const uint8_t *at = tags + first_by_initial[word % 32];
+	    (at = memchr(at, TAG(word, name.len), (size_t)(end - at))) != NULL; at++)
 		if (has_name(&commands[at - tags], name, word))
 			return &commands[at - tags];
 	return NULL;

@@ -121,6 +121,13 @@ count_queued(struct resp_compose *c, const struct resp_memory *memory, const str
 	struct resp_args args;
 	uint32_t scripts = 0;
 
+	/* Commands that were delegated from the input are the preceding requests, so only monitors need their text. */
+	if (run->requests->local == RESP_REPLY_SINGLE && !meter_has_monitors(&facts->meter)) {
+		CHECK(run->requests - c->reply->requests >= count);
+		for (const struct request *queued = run->requests - count; queued < run->requests; queued++)
+			resp_count_call(c, queued->verb, share_ns);
+		return;
+	}
 	for (const struct resp_command *command; (command = resp_next_queued(&text, &args)) != NULL;) {
 		if (memory->splice && !resp_is_in_step(&memory->survey, facts, command)) /* it counts when it runs */
 			continue;
