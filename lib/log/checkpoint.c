@@ -254,6 +254,8 @@ publish(struct recorder *recorder)
 
 	if (writer->attached && !log_writer_is_settled(writer))
 		return true; /* the end of the running sync brings the next step */
+	if (flushes_are_early(recorder) && !recorder->stopping)
+		return true; /* the pages lack what it has removed, so they need its transaction */
 	if (recorder->config.slots && recorder->config.slots->former_count > 0) {
 		log_slots_drop_formers(recorder->config.slots);
 		if (!recorder_end_block(recorder))

@@ -13,26 +13,10 @@
 #define CHECKED_BYTES_PER_SEC (8ull << 30)
 #define SEAL_NS (100 * NS_PER_MS) /* of quiet, after which an empty block records the last sync */
 
-/*
- * A single node's log reads flushes from the store, where they show before the later writes of their transaction are
- * submitted. It leaves them out until then, unless it owes an earlier one. Call this after reading them.
- */
-static bool
-is_flush_early(const struct recorder *recorder)
-{
-	for (uint32_t w = 0; w < recorder->worker_count && !recorder->config.slots && !recorder->owes_flush; w++)
-		if (store_last_flush(recorder->config.store, w) > recorder->shards[w].logged.write)
-			return true;
-	return false;
-}
-
 struct log_stamp
 recorder_stamp(const struct recorder *recorder)
 {
-	const uint64_t floor = store_flush_state(recorder->config.store).floor;
-
-	return (struct log_stamp){ recorder->now.wall_ms, recorder->now.stepped_ms,
-		{ .word = recorder->delayed_flush, .floor = is_flush_early(recorder) ? recorder->floor : floor } };
+	return (struct log_stamp){ recorder->now.wall_ms, recorder->now.stepped_ms, flushes_for_stamp(recorder) };
 }
 
 void
@@ -207,42 +191,15 @@ log_slot_states(struct recorder *recorder)
 	return true;
 }
 
-/* A single node flushes a database in all slots, and slot 0 is the first whose fence hides anything. */
-static bool
-log_database_fences(struct recorder *recorder)
-{
-	for (uint32_t left = store_scopes(recorder->config.store) & ~(1u << SCOPE_ALL); left != 0; left &= left - 1) {
-		const uint8_t scope = (uint8_t)__builtin_ctz(left);
-		const struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .scope = scope,
-			.key = view_of(&recorder->slots, sizeof recorder->slots),
-			.version = store_fence_of(recorder->config.store, scope, 0) };
-
-		if (flush.version <= recorder->fences[scope] || is_flush_early(recorder))
-			continue;
-		if (!recorder_put_change(recorder, &flush))
-			return false;
-		recorder->fences[scope] = flush.version;
-	}
-	return true;
-}
-
 /* A group of blocks must end with one that has no `more`, even if that is empty. */
 bool
 recorder_end_block(struct recorder *recorder)
 {
-	/* Read before the fences, so that a stamp lacks a delayed flush only once the log has its fence. */
-	const struct flush flush = store_flush_state(recorder->config.store);
-	const bool is_recording = recorder_is_recording(recorder);
-
-	if (!is_flush_early(recorder)) {
-		recorder->delayed_flush = flush.word;
-		recorder->floor = flush.floor;
-	}
-	if (is_recording && !(recorder->config.slots ? log_slot_states(recorder) : log_database_fences(recorder)))
-		return false;
-	recorder->owes_flush = false;
-	if (!is_recording)
+	flushes_read(recorder);
+	if (!recorder_is_recording(recorder))
 		return true;
+	if (!(recorder->config.slots ? log_slot_states(recorder) : flushes_log_fences(recorder)))
+		return false;
 	return (recorder->body_len == 0 && !recorder->flushed) || write_block(recorder, false);
 }
 
@@ -258,8 +215,10 @@ recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto)
 
 		store_change(recorder->config.store, worker, shard->logged.write + 1, &write);
 		recorder->dirty.changes++;
-		recorder->flushed |= write.kind == CHANGE_FLUSH_SLOTS;
-		recorder->owes_flush |= write.kind == CHANGE_FLUSH_SLOTS;
+		if (write.kind == CHANGE_FLUSH_SLOTS) {
+			recorder->flushed = true;
+			flushes_pass(recorder, &write);
+		}
 		if (write.kind != CHANGE_SET && write.kind != CHANGE_DELETE && write.kind != CHANGE_FLUSH_LATER)
 			continue;
 		change = staged_change_of(&write, true);
@@ -824,8 +783,8 @@ recorder_create(const struct recorder_config *config, struct log_disk *disk, con
 	recorder->worker_count = store_shard_count(config->store);
 	recorder->snapshot_due_ns = now.mono_ns + config->snapshot_ns;
 	recorder->seal_ns = UINT64_MAX;
-	recorder->delayed_flush = store_flush_state(config->store).word;
-	recorder->floor = store_flush_state(config->store).floor;
+	recorder->whole.state = store_flush_state(config->store);
+	recorder->delayed_flush = recorder->whole.state.word;
 	if (config->written && (!persistence_logs_changes(config->state) || *config->written > end.number))
 		*config->written = UINT64_MAX;
 	for (uint32_t slot = 0; config->slots && slot < SLOT_COUNT; slot++)

@@ -118,6 +118,11 @@ struct recorder_reload {
 	struct slot_set slots, cleared; /* all that are reloaded; those that the current pages clear first */
 };
 
+struct recorder_flushes {
+	struct flush state;
+	uint64_t fences[SCOPE_COUNT];
+};
+
 struct recorder {
 	/* results of a step; the caller clears `sending`, `waking`, `wakes_core` and the flags of errors */
 	uint32_t sending;     /* bit w: shards[w].mail is to be sent to worker w */
@@ -145,8 +150,7 @@ struct recorder {
 	uint8_t *block;        /* of changes */
 	uint64_t fences[SCOPE_COUNT]; /* of a single node, as the log has them since the last checkpoint began */
 	uint64_t delayed_flush; /* the store's (store/flush.h), as of the last comparison of fences */
-	uint64_t floor;         /* of flushes, as the last group has it */
-	bool owes_flush;        /* it has passed the staged write of a flush since that group */
+	struct recorder_flushes whole; /* those whose transactions the log has whole */
 	uint64_t group_bytes;  /* of the blocks that the next one continues */
 	uint64_t large_upto;   /* writer.bytes behind the last large group, while commits may still wait for it; or 0 */
 	uint64_t sync_grace_ns; /* the running sync of such a group counts as progress until then */

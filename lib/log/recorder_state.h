@@ -51,6 +51,15 @@ void jobs_give_up_group(struct recorder *recorder, uint32_t worker);
 /* The last job that is as safe as it asks to be. `needs_sync`: none is before it is synced. */
 uint64_t jobs_last_safe(const struct recorder *recorder, uint32_t worker, bool needs_sync);
 
+/* Whether the store may show a flush that the log has not reached. Ask this after reading the store. */
+bool flushes_are_early(const struct recorder *recorder);
+/* Brings `whole` and `delayed_flush` up to date, before a group ends. */
+void flushes_read(struct recorder *recorder);
+/* The log has reached this staged flush, and takes the rest of its transaction into the same group. */
+void flushes_pass(struct recorder *recorder, const struct store_change *flush);
+struct flush flushes_for_stamp(const struct recorder *recorder);
+bool flushes_log_fences(struct recorder *recorder) MUST_USE;
+
 /* Has the shards list their evictions. False: there is no memory. */
 bool evictions_begin(struct recorder *recorder) MUST_USE;
 /* Logs a worker's evictions below a mark, or all so far. Call it before the writes and jobs that may follow them. */

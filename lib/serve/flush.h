@@ -26,8 +26,6 @@ void flush_answer(struct serve *serve, const struct now *now, struct frame *fram
     struct response *response) ON_WORKER;
 /* Carries out the flushes of a single node's prepared write set, which must then be committed, unless this fails. */
 enum op_status flush_in_step(struct serve *serve, const struct now *now, struct write_set *writes) ON_WORKER;
-/* What a delayed flush removes. */
-#define FLUSH_DELAYED_SCOPE scope_of_database(0)
 /* Before the requests of each burst: carries out the delayed flushes whose time has come. */
 void flush_if_due(struct serve *serve, const struct now *now) ON_WORKER;
 

@@ -17,12 +17,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/database.h"
 #include "base/version.h"
 
 /* 41 bits: when it takes effect, ms since VERSION_EPOCH_MS | 23 bits: ms the clocks were ahead. */
 enum { FLUSH_AHEAD_BITS = 23 };
 
 #define FLUSH_NONE 0ull
+#define FLUSH_DELAYED_SCOPE scope_of_database(0)
 
 /* More than workers' clocks can differ by. */
 enum { FLUSH_SKEW_MS = 1000 };

@@ -314,18 +314,28 @@ end_choosing(struct store *store)
 }
 
 /* A delayed flush follows the wall clock. The floor holds for good, wherever that clock jumps. */
+static struct flush
+choose_flush(const struct store *store, const struct now *now, uint64_t when_ms)
+{
+	const uint64_t from = since_epoch(when_ms > now->wall_ms ? when_ms : now->wall_ms);
+
+	if (when_ms > now->wall_ms)
+		return (struct flush){ .word = flush_word(VERSION_EPOCH_MS + from, latest_clock(store, from) - from) };
+	return (struct flush){ .word = FLUSH_NONE, .floor = flush_boundary_of(latest_clock(store, from)) };
+}
+
+static void
+apply_flush(struct store *store, struct flush flush)
+{
+	fence_lift(&store->flush.floor, flush.floor);
+	__atomic_store_n(&store->flush.word, flush.word, __ATOMIC_RELEASE);
+}
+
 void
 store_flush(struct store *store, const struct now *now, uint64_t when_ms)
 {
-	const uint64_t from = since_epoch(when_ms > now->wall_ms ? when_ms : now->wall_ms);
-	uint64_t word = FLUSH_NONE;
-
 	begin_choosing(store);
-	if (when_ms > now->wall_ms)
-		word = flush_word(VERSION_EPOCH_MS + from, latest_clock(store, from) - from);
-	else
-		fence_lift(&store->flush.floor, flush_boundary_of(latest_clock(store, from)));
-	__atomic_store_n(&store->flush.word, word, __ATOMIC_RELEASE);
+	apply_flush(store, choose_flush(store, now, when_ms));
 	end_choosing(store);
 }
 
@@ -359,13 +369,20 @@ store_run_delayed_flush(struct store *store, const struct now *now, uint8_t scop
 bool
 store_flush_staged(struct store *store, uint32_t shard, const struct now *now, uint64_t when_ms)
 {
+	const bool is_delayed = when_ms > now->wall_ms;
 	struct slot_set all;
+	struct flush flush;
+	bool is_staged;
 
 	memset(&all, 0xff, sizeof all);
-	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, 1u << SCOPE_ALL, &all, 0, 0))
-		return false;
-	store_flush(store, now, when_ms);
-	return true;
+	begin_choosing(store);
+	flush = choose_flush(store, now, when_ms);
+	is_staged = staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, 1u << SCOPE_ALL, &all,
+	    is_delayed ? flush.word : flush.floor, is_delayed ? when_ms : 0);
+	if (is_staged)
+		apply_flush(store, flush);
+	end_choosing(store);
+	return is_staged;
 }
 
 /* store_flush() raises the floor before it replaces the word, so they are read in the other order. */

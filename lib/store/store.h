@@ -121,7 +121,10 @@ bool store_flush_is_due(const struct store *store, const struct now *now);
 void store_run_delayed_flush(struct store *store, const struct now *now, uint8_t scope);
 /* Any thread. Also the node's deadline (deadline.h). */
 void store_cancel_delayed_flush(struct store *store);
-/* Owner of this shard, which stages. The same as a write of the shard, for a log. False: there is no room for it. */
+/*
+ * Owner of this shard, which stages. The same as a write of the shard, for a log. That write's version is the new
+ * floor, or the word of a delayed flush, whose item has an expiry. Returns false if there is no room for it.
+ */
 bool store_flush_staged(struct store *store, uint32_t shard, const struct now *now, uint64_t when_ms) ON_WORKER;
 /* Any thread. The effect of all store_flush() calls so far. */
 struct flush store_flush_state(const struct store *store);

@@ -89,29 +89,93 @@ a_write_that_missed_an_evicted_key_keeps_it_from_returning(void **state)
 	node_talk("DBSIZE\r\n", ":0\r\n");
 }
 
+/* As a transaction does before its writes. The end of the worker's round submits them. */
+static void
+begin_flush(uint32_t worker, uint8_t scope)
+{
+	struct slot_set all;
+
+	memset(&all, 0xff, sizeof all);
+	assert_true(scope == SCOPE_ALL ? store_flush_staged(rig.store, worker, &rig.now, 0) :
+	    store_flush_slots(rig.store, worker, scope, &all, 0));
+}
+
+static void
+write_in_worker_1(uint32_t number)
+{
+	rig_write(&rig_streams[1], "SET ");
+	rig_write(&rig_streams[1], rig_key_of(1, number));
+	rig_write(&rig_streams[1], " new\r\n");
+	rig_poll(1);
+}
+
 /* Worker 0 stands within a transaction that has flushed, while the log takes a write of worker 1. */
 static void
 the_log_has_no_flush_before_its_transaction_is_submitted(void **state)
 {
-	struct slot_set all;
-
 	(void)state;
-	memset(&all, 0xff, sizeof all);
 	start(PERSISTENCE_BATCH);
 	node_talk("SET a old\r\n", "+OK\r\n");
 	for (uint8_t scope = SCOPE_ALL; scope <= scope_of_database(0); scope++) {
-		struct rig_stream *other = &rig_streams[1];
-
-		assert_true(scope == SCOPE_ALL ? store_flush_staged(rig.store, 0, &rig.now, 0) :
-		    store_flush_slots(rig.store, 0, scope, &all, 0));
-		rig_write(other, "SET ");
-		rig_write(other, rig_key_of(1, scope));
-		rig_write(other, " new\r\n");
-		rig_poll(1);
+		begin_flush(0, scope);
+		write_in_worker_1(scope);
 		node_record();
 		restart_after(10);
 		node_talk("GET a\r\nDBSIZE\r\n", scope == SCOPE_ALL ? "$3\r\nold\r\n:2\r\n" : "$3\r\nold\r\n:3\r\n");
 	}
+}
+
+static void
+the_log_has_a_flush_without_the_later_one_of_an_open_transaction(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	for (uint8_t scope = SCOPE_ALL; scope <= scope_of_database(0); scope++) {
+		node_talk("SET a old\r\n", "+OK\r\n");
+		begin_flush(1, scope);
+		write_in_worker_1(scope);
+		begin_flush(0, scope);
+		node_record();
+		restart_after(10);
+		node_talk("GET a\r\nDBSIZE\r\n", "$-1\r\n:1\r\n");
+	}
+}
+
+static void
+the_log_has_a_delayed_flush_that_an_open_transaction_has_cancelled(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	assert_true(store_flush_staged(rig.store, 1, &rig.now, rig.now.wall_ms + 5000));
+	write_in_worker_1(0);
+	begin_flush(0, SCOPE_ALL);
+	node_record();
+	restart_after(10);
+	node_talk("DBSIZE\r\n", ":1\r\n");
+	restart_after(5000);
+	node_talk("DBSIZE\r\n", ":0\r\n");
+}
+
+/* Worker 0 has no keys, so its part of the checkpoint ends first. The later pages of worker 1 are empty. */
+static void
+a_checkpoint_does_not_end_while_a_transaction_that_has_flushed_is_open(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	for (uint32_t i = 0; i < WRITES; i++) {
+		write_in_worker_1(i);
+		node_run(20);
+	}
+	rig_write(&rig_streams[0], "SAVE\r\n");
+	while (node.recorder->checkpoint.page_bytes < 400)
+		node_run(1);
+	begin_flush(0, SCOPE_ALL);
+	for (uint32_t round = 0; round < 500; round++) {
+		rig_poll(1);
+		node_record();
+	}
+	restart_after(10);
+	node_talk("DBSIZE\r\n", ":60\r\n");
 }
 
 static void
@@ -565,6 +629,9 @@ main(void)
 		TEST(a_delayed_flush_happens_after_a_restart_unless_a_later_one_replaced_it),
 		TEST(a_write_that_missed_an_evicted_key_keeps_it_from_returning),
 		TEST(the_log_has_no_flush_before_its_transaction_is_submitted),
+		TEST(the_log_has_a_flush_without_the_later_one_of_an_open_transaction),
+		TEST(the_log_has_a_delayed_flush_that_an_open_transaction_has_cancelled),
+		TEST(a_checkpoint_does_not_end_while_a_transaction_that_has_flushed_is_open),
 		TEST(a_log_that_the_node_has_served_without_is_not_loaded),
 		TEST(the_snapshot_of_a_stop_outlives_a_power_loss_in_the_next_run),
 		TEST(a_save_stays_until_the_next_one),
