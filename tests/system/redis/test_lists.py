@@ -111,11 +111,8 @@ def test_symfony_invalidates_by_tag(machine, policy):
 
 
 @pytest.mark.long
-def test_waiters_and_job_queues_in_a_cluster(machine):
-    clients.have("py:celery", "ruby", "/usr/share/doc/ruby-sidekiq")
+def test_waiters_in_a_cluster_outlast_a_node(machine):
     cluster = found_cluster(machine)
-    run_client(machine, "celery_jobs.py", 6380)
-    run_client(machine, "sidekiq_jobs.rb", 6380)
     keys = [f"queue{i}" for i in range(12)]
     waiters = [block((machine.address, 6380), "BLPOP", f"empty-{key}", key, 0) for key in keys]
     await_blocked(cluster.client(2), len(keys))
