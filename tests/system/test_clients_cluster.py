@@ -15,6 +15,7 @@ from clients import GOMEMCACHE, REDIGO, SPYMEMCACHED, End, have
 NODES = ("n1", "n2", "n3")
 PORTS = (7001, 7002, 7003)
 MEMCACHED_PORTS = (7011, 7012, 7013)
+PLAIN = {"resp.non_atomic": "plain"}  # Django and redis-py send their batches as transactions across slots
 
 
 @contextlib.contextmanager
@@ -41,14 +42,14 @@ def three_nodes(transport, suffix, **more):
 
 @pytest.fixture(scope="module")
 def card_cluster():
-    with three_nodes("card", "k") as lab:
+    with three_nodes("card", "k", **PLAIN) as lab:
         lab.await_settled()
         yield End(lab, "node", lab.address())
 
 
 @pytest.fixture(scope="module")
 def sockets_cluster():
-    with three_nodes("sockets", "k") as lab:
+    with three_nodes("sockets", "k", **PLAIN) as lab:
         yield End(lab, "node", lab.address())
 
 

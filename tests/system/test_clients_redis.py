@@ -43,13 +43,18 @@ CLIENTS = {
     "spring-session": ("replay.py", ["spring-session.resp"], []),
     "200-connections": ("many.py", ["resp"], []),
 }
+SPAN_SLOTS = {"celery", "django-redis", "sidekiq"}  # with their transactions; QUEUES.md has hash tags for Celery
 
 
 @pytest.mark.parametrize("client", CLIENTS)
 def test_client(end, client):
     program, arguments, wanted = CLIENTS[client]
     have(*wanted)
-    end.program(program, "resp", *arguments, *(end.mode() if client == "first-words" else []))
+    if client in SPAN_SLOTS and end.kind == "node" and "standalone" not in end.mode():  # a card has several writers
+        with clients.node("card", "p", workers=2, **{"resp.non_atomic": "plain"}) as plain:
+            plain.program(program, "resp", *arguments)
+    else:
+        end.program(program, "resp", *arguments, *(end.mode() if client == "first-words" else []))
 
 
 def test_redis_py_caches(node_end):

@@ -19,8 +19,8 @@ def compare(lab, *options, node="n1"):
 
 @pytest.mark.parametrize("workers", (1, 3))
 def test_a_node_answers_as_memcached_and_redis(fresh, workers):
-    """With three workers, writes travel."""
-    compare(fresh(workers=workers, settings=AS_REDIS))
+    """With three workers, writes travel. The largest transaction must fit a quarter of a worker's memory."""
+    compare(fresh(workers=workers, settings={**AS_REDIS, "memory": "128M"}))
 
 
 def test_a_node_on_sockets_answers_as_memcached_and_redis():

@@ -5,10 +5,9 @@ import pytest
 
 import clients
 import loopback
-from test_clients_redis import CLIENTS
+from test_clients_redis import CLIENTS, SPAN_SLOTS
 
 PROGRAMS = {name: entry for name, entry in CLIENTS.items() if name not in ("first-words", "200-connections")}
-SPAN_SLOTS = {"celery", "django-redis", "sidekiq"}  # with their transactions; QUEUES.md has hash tags for Celery
 # These have scripts that no node knows.
 OWN_SCRIPTS = {"bullmq", "fastify-limiter", "laravel-limiters", "laravel-queue", "redis-py", "redis-py-hiredis",
                "symfony-lock"}
