@@ -70,13 +70,14 @@ flushes_for_stamp(const struct recorder *recorder)
 bool
 flushes_log_fences(struct recorder *recorder)
 {
-	for (uint8_t scope = SCOPE_ALL + 1; scope < SCOPE_COUNT; scope++) {
+	for (uint32_t scope = SCOPE_ALL + 1; scope < SCOPE_COUNT; scope++) {
 		const uint64_t version = recorder->whole.fences[scope];
 
 		if (version <= recorder->fences[scope])
 			continue;
-		if (!recorder_put_change(recorder, &(struct change){ .kind = CHANGE_FLUSH_SLOTS, .scope = scope,
-		    .key = view_of(&recorder->slots, sizeof recorder->slots), .version = version }))
+		if (!recorder_put_change(recorder, &(struct change){ .kind = CHANGE_FLUSH_SLOTS,
+		    .scope = (uint8_t)scope, .key = view_of(&recorder->slots, sizeof recorder->slots),
+		    .version = version }))
 			return false;
 		recorder->fences[scope] = version;
 	}
