@@ -7,9 +7,11 @@
 
 enum {
 	RECENT_MS = 10 * 60 * 1000,
-	ENTRIES_MAX = 180000000, /* about the most that one worker's table of either kind holds */
+	ENTRIES_MAX = 180000000, /* about the most that the table of one of several writers holds */
 	SIZE_MIN = 16,           /* of the setting expected_item_size */
 };
+
+#define ONE_WRITER_ENTRIES_MAX 4000000000u
 
 void
 full_table_step(struct full_table *table, struct store *store, const struct store_config *config, uint64_t now_ms)
@@ -48,8 +50,11 @@ print_remedy(const struct full_table *table, const struct store_config *config, 
 	const uint32_t bytes = table->item_bytes, header = (uint32_t)item_size(0, 0);
 	const uint32_t mean = bytes > header + SIZE_MIN ? bytes - header : SIZE_MIN;
 
-	if (table->entries >= ENTRIES_MAX)
-		snprintf(text, size, "No table is larger, so raise workers, with writers: all");
+	if (config->one_writer && config->table && table->entries >= ENTRIES_MAX)
+		snprintf(text, size, "No rte_hash is larger, so set table: compact");
+	else if (table->entries >= (config->one_writer ? ONE_WRITER_ENTRIES_MAX : ENTRIES_MAX))
+		snprintf(text, size, config->one_writer ? "No table is larger, so share the keys among nodes" :
+		    "No table is larger, so raise workers");
 	else if (config->items_max > 0)
 		snprintf(text, size, "Raise items_max, which also counts the pages of large values");
 	else if (config->grows || mean >= config->expected_item_size)

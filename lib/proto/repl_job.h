@@ -123,7 +123,7 @@ struct repl_job {
 	uint64_t ran_ms;              /* the worker's wall_ms */
 	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE, HOT_READ: keys in `out`;
 	                                 HOT_LIST: reads, and items that eviction had passed */
-	uint32_t positions;           /* READ: the cursor's value at the end of the items */
+	uint64_t positions;           /* READ: the cursor's value at the end of the items */
 	uint64_t requests;            /* READ, READ_KEYS: a count that rises with this worker's clients' requests */
 	uint64_t written;             /* the shard's last write when the job ended; `out` shows the state after it.
 	                                 For REPAIR this is an input */

@@ -3,44 +3,75 @@
 #include "ring/leaders.h"
 
 enum {
-	SHARD_SHIFT = WALK_POSITION_BITS,
-	MEMBER_SHIFT = SHARD_SHIFT + WALK_SHARD_BITS,
+	MEMBER_SHIFT = WALK_POSITION_BITS + WALK_SHARD_BITS,
 	EPOCH_SHIFT = MEMBER_SHIFT + WALK_MEMBER_BITS,
-	POSITION_MASK = (1 << WALK_POSITION_BITS) - 1,
+	LEADER_BITS = WALK_MEMBER_BITS - (WALK_PLACE_BITS - MEMBER_SHIFT), /* of the member, with one writer */
 	SHARD_MASK = (1 << WALK_SHARD_BITS) - 1,
 	MEMBER_MASK = (1 << WALK_MEMBER_BITS) - 1,
+	LEADER_MASK = (1 << LEADER_BITS) - 1,
 	EPOCH_MASK = (1 << WALK_EPOCH_BITS) - 1,
+	SECONDS_MASK = 15,
 };
 
 _Static_assert(WORKER_MAX <= SHARD_MASK + 1 && RING_MEMBERS_MAX <= MEMBER_MASK + 1, "a cursor can name every shard");
 _Static_assert(EPOCH_SHIFT + WALK_EPOCH_BITS <= 53, "a double holds a cursor exactly");
+_Static_assert(MEMBER_SHIFT == 32 && sizeof(struct walk) == 8, "layout");
 
 struct walk
-walk_of_cursor(uint64_t cursor)
+walk_of_cursor(uint64_t cursor, bool has_one_writer)
 {
-	return (struct walk){ .position = cursor & POSITION_MASK, .shard = cursor >> SHARD_SHIFT & SHARD_MASK,
-		.member = cursor >> MEMBER_SHIFT & MEMBER_MASK, .epoch = cursor >> EPOCH_SHIFT & EPOCH_MASK,
-		.started = cursor != 0 };
+	const uint64_t member = cursor >> MEMBER_SHIFT & MEMBER_MASK;
+
+	return (struct walk){ .place = (has_one_writer ? member >> LEADER_BITS << MEMBER_SHIFT : 0) | (uint32_t)cursor,
+		.member = member & (has_one_writer ? LEADER_MASK : MEMBER_MASK),
+		.epoch = cursor >> EPOCH_SHIFT & EPOCH_MASK, .has_one_writer = has_one_writer, .started = cursor != 0 };
 }
 
 struct walk
 walk_in_step(uint64_t cursor, const struct ring_snapshot *ring, uint16_t self)
 {
-	const struct walk walk = walk_of_cursor(cursor);
+	const struct walk walk = walk_of_cursor(cursor, true);
 	const uint64_t epoch = ring->topology.epoch;
-	const uint16_t member = ring->topology.members[self].index;
+	const uint16_t member = ring->topology.members[self].index & LEADER_MASK;
 	const bool is_valid =
 	    walk.member == member && ((epoch - walk.epoch) & EPOCH_MASK) <= epoch - ring->leaders_epoch;
 
-	return (struct walk){ .position = is_valid ? walk.position : 0, .member = member & MEMBER_MASK,
-		.epoch = epoch & EPOCH_MASK, .started = true };
+	return (struct walk){ .place = is_valid ? walk.place : 0, .member = member, .epoch = epoch & EPOCH_MASK,
+		.has_one_writer = true, .started = true };
 }
 
 uint64_t
 walk_cursor(const struct walk *walk)
 {
-	return (uint64_t)walk->epoch << EPOCH_SHIFT | (uint64_t)walk->member << MEMBER_SHIFT |
-	    (uint64_t)walk->shard << SHARD_SHIFT | walk->position;
+	const uint64_t place = walk->place;
+	const uint64_t member =
+	    walk->has_one_writer ? place >> MEMBER_SHIFT << LEADER_BITS | (walk->member & LEADER_MASK) : walk->member;
+
+	return (uint64_t)walk->epoch << EPOCH_SHIFT | member << MEMBER_SHIFT | (uint32_t)place;
+}
+
+static uint32_t
+position_bits(const struct walk *walk)
+{
+	return walk->has_one_writer ? WALK_PLACE_BITS : WALK_POSITION_BITS;
+}
+
+static uint64_t
+shard_of(const struct walk *walk)
+{
+	return (uint64_t)walk->place >> position_bits(walk);
+}
+
+uint64_t
+walk_position(const struct walk *walk)
+{
+	return walk->place & ((1ull << position_bits(walk)) - 1);
+}
+
+void
+walk_go_to(struct walk *walk, uint64_t position)
+{
+	walk->place = shard_of(walk) << position_bits(walk) | (position & ((1ull << position_bits(walk)) - 1));
 }
 
 static const struct ring_snapshot *
@@ -66,10 +97,13 @@ walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_scope sc
 	const struct ring_snapshot *ring = ring_of(facts);
 	uint16_t position;
 
-	request->slot = walk->shard;
-	request->handle = walk->position;
+	walk->has_one_writer = facts && facts->one_writer;
+	request->slot = (uint16_t)shard_of(walk);
+	request->handle = walk_position(walk);
 	if (!ring)
 		return;
+	if (walk->has_one_writer) /* a cursor has only a part of its index, and the epoch shows any change */
+		go_to_leader(walk, ring, 0);
 	if (!walk->started) {
 		walk->started = true;
 		walk->epoch = ring->topology.epoch & EPOCH_MASK;
@@ -95,12 +129,12 @@ is_of_other_leaders(const struct ring_snapshot *ring, const struct response *pag
 static enum walk_step
 wait_or_time_out(struct walk *walk, const struct now *now, enum walk_step step)
 {
-	uint8_t now_s = (uint8_t)(now->mono_ns / NS_PER_SEC);
+	uint8_t now_s = now->mono_ns / NS_PER_SEC & SECONDS_MASK;
 
 	if (!walk->waiting)
 		walk->waiting_since_s = now_s;
 	walk->waiting = true;
-	return (uint8_t)(now_s - walk->waiting_since_s) > WALK_TIMEOUT_S ? WALK_TIMEOUT : step;
+	return ((now_s - walk->waiting_since_s) & SECONDS_MASK) > WALK_TIMEOUT_S ? WALK_TIMEOUT : step;
 }
 
 enum walk_step
@@ -133,13 +167,13 @@ walk_advance(struct walk *walk, const struct stream_facts *facts, enum walk_scop
 {
 	const struct ring_snapshot *ring = ring_of(facts);
 
-	walk->position = response->number & POSITION_MASK;
-	if (walk->position != 0)
+	walk_go_to(walk, response->number);
+	if (walk_position(walk) != 0)
 		return true;
-	if (walk->shard + 1u < response->client_flags && walk->shard < SHARD_MASK) {
-		walk->shard++;
+	if (!walk->has_one_writer && shard_of(walk) + 1 < response->client_flags && shard_of(walk) < SHARD_MASK) {
+		walk->place += 1 << WALK_POSITION_BITS;
 		return true;
 	}
-	walk->shard = 0;
+	walk->place = 0;
 	return ring && scope == WALK_CLUSTER && go_to_leader(walk, ring, walk->member + 1u);
 }

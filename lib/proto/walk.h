@@ -19,20 +19,24 @@
 #include "proto/request.h"
 #include "proto/stream_facts.h"
 
-/* The four fields of a cursor have 53 bits together, because some clients keep it in a double. */
+/*
+ * A cursor has 53 bits, because some clients keep it in a double: the position, the shard, the member and the epoch.
+ * Where one writer has all keys, the position also takes the bits of the shard, and the highest of the member.
+ */
 enum { WALK_POSITION_BITS = 28, WALK_SHARD_BITS = 4, WALK_MEMBER_BITS = 10, WALK_EPOCH_BITS = 11 };
+enum { WALK_PLACE_BITS = 35 };
 enum { WALK_TIMEOUT_S = 3 };
 
 /* Bit fields, because a memcached session has eight bytes for it. */
 struct walk {
-	uint32_t position : WALK_POSITION_BITS;
-	uint32_t shard : WALK_SHARD_BITS;
-	uint32_t member : WALK_MEMBER_BITS; /* node index */
-	uint32_t epoch : WALK_EPOCH_BITS;   /* low bits of the epoch of the last page */
-	uint32_t started : 1;
-	uint32_t lost : 1;                  /* the table has no such member, so nobody was asked */
-	uint32_t waiting : 1;               /* the last answer was no page */
-	uint32_t waiting_since_s : 8;       /* low bits of the monotonic clock */
+	uint64_t place : WALK_PLACE_BITS;   /* the position, and above it the shard if there are several */
+	uint64_t member : WALK_MEMBER_BITS; /* node index */
+	uint64_t epoch : WALK_EPOCH_BITS;   /* low bits of the epoch of the last page */
+	uint64_t has_one_writer : 1;
+	uint64_t started : 1;
+	uint64_t lost : 1;                  /* the table has no such member, so nobody was asked */
+	uint64_t waiting : 1;               /* the last answer was no page */
+	uint64_t waiting_since_s : 4;       /* low bits of the monotonic clock */
 };
 
 enum walk_scope { WALK_NODE, WALK_CLUSTER };
@@ -46,13 +50,16 @@ enum walk_step {
 };
 
 /* Cursor 0 is the start. Any other number is accepted, too. */
-struct walk walk_of_cursor(uint64_t cursor);
+struct walk walk_of_cursor(uint64_t cursor, bool has_one_writer);
 /*
  * The same for a step at the only leader, which has this position in the ring. Its cursors must suit a SCAN outside it,
  * and must not continue at a position of another leader's table.
  */
 struct walk walk_in_step(uint64_t cursor, const struct ring_snapshot *ring, uint16_t self);
 uint64_t walk_cursor(const struct walk *walk);
+/* The position in the shard that the walk is in. */
+uint64_t walk_position(const struct walk *walk);
+void walk_go_to(struct walk *walk, uint64_t position);
 
 /* Makes `request`, an OP_KEYS, ask for the next page. `facts` may be NULL for a single node, here and below. */
 void walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_scope scope, struct request *request);

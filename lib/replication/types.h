@@ -92,7 +92,7 @@ struct repl_stream {
 	uint32_t pages_out;        /* unacknowledged pages */
 	struct page_pace page_pace;
 	uint32_t live_bytes;       /* this many bytes of waiting changes go before the next page */
-	uint32_t positions;        /* the cursor's value at the end of the shard; 0: not known yet */
+	uint64_t positions;        /* the cursor's value at the end of the shard; 0: not known yet */
 	struct repl_mail *read;    /* the job that reads the next page, or NULL */
 	bool read_done;            /* that page is ready to be sent */
 };

@@ -110,7 +110,7 @@ apply_change(struct serve *serve, const struct now *now, const struct repl_job *
 }
 
 bool
-apply_clear(struct serve *serve, const struct slot_set *slots, uint32_t *position, uint32_t steps)
+apply_clear(struct serve *serve, const struct slot_set *slots, uint64_t *position, uint32_t steps)
 {
 	shard_clear(serve->shard, slots, position, &steps);
 	if (*position < shard_positions(serve->shard))

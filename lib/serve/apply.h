@@ -50,7 +50,7 @@ void apply_prefetch(struct serve *serve, const struct now *now, struct reader *i
 uint8_t apply_change(struct serve *serve, const struct now *now, const struct repl_job *job,
     const struct change *change, uint64_t digest) ON_WORKER;
 /* Removes items of `slots` from *position on, in at most `steps` steps. Returns true when the slots are empty. */
-bool apply_clear(struct serve *serve, const struct slot_set *slots, uint32_t *position, uint32_t steps) ON_WORKER;
+bool apply_clear(struct serve *serve, const struct slot_set *slots, uint64_t *position, uint32_t steps) ON_WORKER;
 /* The item of a SET, with its expiry converted to this node's clock. */
 struct store_copy apply_copy_of(const struct now *now, const struct repl_job *job, const struct change *change,
     uint64_t digest);

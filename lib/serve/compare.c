@@ -123,7 +123,8 @@ digest_named(struct serve *serve, const struct now *now, struct repl_job *job, s
 static ON_WORKER void
 digest_next(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
-	uint32_t position = (uint32_t)job->cursor, steps = COMPARE_STEPS, bytes = 0;
+	uint64_t position = job->cursor;
+	uint32_t steps = COMPARE_STEPS, bytes = 0;
 	const struct item *item;
 
 	while (bytes < COMPARE_BYTES && job->out_size - writer_left(out) < job->out_want &&
@@ -170,7 +171,8 @@ compare_list_protected(struct serve *serve, const struct now *now, struct repl_j
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct writer out = writer_of(job->out, job->out_size);
-	uint32_t position = (uint32_t)job->cursor, steps = REPL_JOB_STEPS;
+	uint64_t position = job->cursor;
+	uint32_t steps = REPL_JOB_STEPS;
 	const struct item *item;
 	struct change name;
 

@@ -56,7 +56,8 @@ void
 hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct writer out = writer_of(job->out, job->out_size);
-	uint32_t position = (uint32_t)job->cursor, steps = SPARED_STEPS, fetched;
+	uint64_t position = job->cursor;
+	uint32_t steps = SPARED_STEPS, fetched;
 	const struct item *item;
 
 	CHECK(job->out_size >= job->out_want + HOT_KEY_LEN_MAX);

@@ -4,16 +4,18 @@
 #include "base/check.h"
 #include "base/prng.h"
 #include "proto/native/native.h"
+#include "proto/peer/feature.h"
 #include "proto/walk.h"
 #include "ring/slot.h"
 #include "serve/read.h"
 #include "store/keymap.h"
 
-_Static_assert(KEYMAP_BUCKETS_MAX * KEYMAP_BUCKET_POSITIONS <= 1 << WALK_POSITION_BITS, "a cursor holds any position");
+_Static_assert(KEYMAP_PART_BUCKETS_MAX * KEYMAP_BUCKET_POSITIONS <= 1 << WALK_POSITION_BITS &&
+    (int)KEYMAP_POSITION_BITS <= WALK_PLACE_BITS, "a cursor holds any position");
 
 /* An answer that says where to go on: position 0 is where one begins, and so the end. */
 static void
-answer(struct serve *serve, struct response *response, uint32_t position, uint32_t items)
+answer(struct serve *serve, struct response *response, uint64_t position, uint32_t items)
 {
 	bool end = position == shard_positions(serve->shard);
 
@@ -121,7 +123,8 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 	bool wide = request->options & REQUEST_WIDE;
 	struct writer out = writer_of(page, page_size(request));
 	uint32_t steps = LIST_POSITIONS;
-	uint32_t position = (uint32_t)request->handle, count = 0, details = request->options & REQUEST_DETAILS ? KEYS_DETAILS_LEN : 0;
+	uint64_t position = request->handle;
+	uint32_t count = 0, details = request->options & REQUEST_DETAILS ? KEYS_DETAILS_LEN : 0;
 	const struct item *item;
 
 	if (shard_held(serve->shard, scope_of_database(key_database(request->key))) == 0)
@@ -147,7 +150,7 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 		count++;
 	}
 	answer(serve, response, shard_walk_from(serve->shard, position), count);
-	response->offset = wide && !details ? shard_moved_below(serve->shard) : details;
+	response->offset = wide && !details ? (uint32_t)shard_moved_below(serve->shard) : details; /* only compared */
 	response->value = view_of(page, (uint32_t)(out.at - page));
 	return LIST_POSITIONS - steps;
 }
@@ -160,8 +163,8 @@ enum { RANDOM_PROBES = 64, RANDOM_NEAR = 64 };
  * number `nth`, if there are so many.
  */
 static ON_WORKER uint32_t
-count_from(struct serve *serve, const struct now *now, const struct request *request, uint32_t from, uint32_t nth,
-    uint32_t *steps, uint32_t *position)
+count_from(struct serve *serve, const struct now *now, const struct request *request, uint64_t from, uint32_t nth,
+    uint32_t *steps, uint64_t *position)
 {
 	uint32_t count = 0;
 	const struct item *item;
@@ -173,13 +176,14 @@ count_from(struct serve *serve, const struct now *now, const struct request *req
 }
 
 static ON_WORKER bool
-probe(struct serve *serve, const struct now *now, const struct request *request, uint32_t *found)
+probe(struct serve *serve, const struct now *now, const struct request *request, uint64_t *found)
 {
 	uint64_t x = request->version;
 	const struct item *item;
 
 	for (uint32_t i = 0; i < RANDOM_PROBES; i++) {
-		uint32_t position, steps = 1;
+		uint64_t position;
+		uint32_t steps = 1;
 
 		x = prng_first(x);
 		position = shard_random_position(serve->shard, x);
@@ -197,10 +201,11 @@ probe(struct serve *serve, const struct now *now, const struct request *request,
  * One of the keys that follow a random position, as if the table were a ring: each has about the same chance, however far apart they
  * stand. Of few keys all are looked at.
  */
-static ON_WORKER uint32_t
+static ON_WORKER uint64_t
 choose_near(struct serve *serve, const struct now *now, const struct request *request, uint32_t *steps)
 {
-	uint32_t from = shard_random_position(serve->shard, request->handle), position, nth, count;
+	uint64_t from = shard_random_position(serve->shard, request->handle), position;
+	uint32_t nth, count;
 	uint64_t live = tally(serve, request), x = request->version;
 
 	if (live <= RANDOM_NEAR && shard_held(serve->shard, SCOPE_ALL) <= *steps)
@@ -219,11 +224,12 @@ random_key(struct serve *serve, const struct now *now, const struct request *req
     struct response *response)
 {
 	struct request found = *request;
-	uint32_t position, steps = LIST_POSITIONS;
+	uint64_t position;
+	uint32_t steps = LIST_POSITIONS;
 
 	found.length = 1;
 	if (request->offset != 0)
-		position = request->handle < shard_positions(serve->shard) ? (uint32_t)request->handle : 0;
+		position = request->handle < shard_positions(serve->shard) ? request->handle : 0;
 	else if (!probe(serve, now, request, &position))
 		position = choose_near(serve, now, request, &steps);
 	found.handle = position;
@@ -234,7 +240,7 @@ static ON_WORKER void
 expire(struct serve *serve, const struct now *now, const struct request *request, uint32_t steps,
     struct response *response)
 {
-	uint32_t position = (uint32_t)request->handle;
+	uint64_t position = request->handle;
 	uint32_t taken = shard_expire(serve->shard, now, &position, &steps);
 
 	answer(serve, response, position, taken);
@@ -278,11 +284,23 @@ list_page(struct serve *serve, const struct now *now, const struct request *requ
 	return (request->options & REQUEST_RANDOM ? random_key : keys)(serve, now, request, page, response);
 }
 
+/* A node of release 0.4.0 would cut the position short, and its walk would go round for ever. */
+static bool
+exceeds_cursor(const struct serve *serve, const struct frame *frame)
+{
+	return shard_positions(serve->shard) > 1 << WALK_POSITION_BITS && serve->ring &&
+	    serve->ring->snapshot.feature_level < FEATURE_RELEASE_0_5 && frame->service == SERVICE_ASK &&
+	    frame->datagram->mail->home == MAIL_HOME_CORE;
+}
+
 void
-list_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+list_execute(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
+    struct response *response)
 {
 	if (answer_at_once(serve, request, response))
 		return;
+	else if (exceeds_cursor(serve, frame))
+		respond(response, OP_STATUS_BUSY_NODE_BEHIND);
 	else if (serve->list_left < LIST_POSITIONS || SCRATCH_SIZE - serve->scratch_used < page_size(request))
 		respond(response, OP_STATUS_BUSY_LISTINGS);
 	else {

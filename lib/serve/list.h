@@ -19,7 +19,7 @@
 enum { LIST_POSITIONS = 1024, LIST_POSITIONS_BURST = 2048 };
 
 /* request->slot is one of this worker's. */
-void list_execute(struct serve *serve, const struct now *now, const struct request *request,
+void list_execute(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
     struct response *response) ON_WORKER;
 /* KEYS outside the burst's bounds, into a page of KEYS_WIDE_MAX bytes. Returns how many items it has looked at. */
 uint32_t list_page(struct serve *serve, const struct now *now, const struct request *request, uint8_t *page,

@@ -12,7 +12,7 @@
 struct serve_load {
 	struct view changes;
 	const struct slot_set *cleared; /* slots whose items are to be removed first; NULL: none, or it is done */
-	uint32_t clear_position;
+	uint64_t clear_position;
 	bool expiries_passed; /* items with an expiry have expired */
 	bool is_serving;      /* the worker has clients, so it cannot wait for room as in store/load.h */
 	bool lacks_base;      /* result: a protected key is missing, because its patch did not fit as it had to */

@@ -210,7 +210,7 @@ read_outcomes(const struct serve *serve, const struct now *now, struct repl_job 
 }
 
 static ON_WORKER const struct item *
-walk_for(struct serve *serve, const struct now *now, const struct repl_job *job, uint32_t *position, uint32_t *steps)
+walk_for(struct serve *serve, const struct now *now, const struct repl_job *job, uint64_t *position, uint32_t *steps)
 {
 	if (job->expiring_ms != 0)
 		return shard_walk_expiring(serve->shard, now, job->expiring_ms, position, steps);
@@ -220,7 +220,8 @@ walk_for(struct serve *serve, const struct now *now, const struct repl_job *job,
 static ON_WORKER void
 read_items(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
-	uint32_t position = (uint32_t)job->cursor, steps = REPL_JOB_STEPS;
+	uint64_t position = job->cursor;
+	uint32_t steps = REPL_JOB_STEPS;
 	const struct item *item;
 
 	while (job->out_size - writer_left(out) < job->out_want &&
@@ -424,7 +425,7 @@ repair_key(struct serve *serve, const struct now *now, struct repl_job *job)
 static ON_WORKER void
 clear_slots(struct serve *serve, struct repl_job *job)
 {
-	uint32_t position = (uint32_t)job->cursor;
+	uint64_t position = job->cursor;
 
 	/* Under a newer table these slots may have new items. The old ones are then fenced, or cleared by a new job. */
 	if (serve->ring && serve->ring->snapshot.topology.epoch > job->epoch &&
@@ -453,7 +454,7 @@ static ON_WORKER void
 reload_page(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct serve_load load = { .changes = job->changes, .cleared = job->slots,
-		.clear_position = (uint32_t)job->cursor, .is_serving = true };
+		.clear_position = job->cursor, .is_serving = true };
 
 	job->is_void = serve->ring && serve->ring->snapshot.topology.epoch != job->epoch;
 	job->cursor = job->is_void || serve_load(serve, now, &load) ? REPL_JOB_END : load.clear_position;

@@ -377,7 +377,7 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->written = UINT64_MAX; /* whatever this batch has looked up may be gone */
 		run->frame->uncommitted = true;
 		request->options |= is_of_this_node(run) ? REQUEST_HELD : 0;
-		list_execute(serve, run->now, request, response);
+		list_execute(serve, run->now, run->frame, request, response);
 	} else if (__builtin_expect(string_is_wanted(run->frame, request), 0) && may_defer(run, place) &&
 	    fetch_awaits_string(serve, run->now, request)) {
 		respond(response, OP_STATUS_BUSY_FETCHING_PAGES);

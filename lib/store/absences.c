@@ -142,7 +142,7 @@ stage_name(struct shard *shard)
 	    ITEM_OPTIONS_LEN);
 	const struct view key = item_key(name);
 	const uint64_t digest = name->version;
-	uint32_t position;
+	uint64_t position;
 
 	absences->staged += name_size(key.len);
 	if (slot_set_has(&absences->slots, slot_of_key(key)) && !staged_find(shard, digest, key, &position))

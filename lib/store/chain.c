@@ -7,18 +7,29 @@
 
 enum { NONE = UINT32_MAX };
 
+/*
+ * A chain's first chunk may be nearly empty. So may, in each lane, the two open chunks, and those that were open when
+ * the last two rounds of the sweep ended.
+ */
+static uint64_t
+spare_chunks(uint32_t chains, uint32_t lanes)
+{
+	return 1 + (uint64_t)chains * (1 + 4 * lanes);
+}
+
 enum status
-chain_pool_init(struct chain_pool *pool, uint64_t records, uint32_t record_words, uint32_t chains,
+chain_pool_init(struct chain_pool *pool, uint64_t records, uint32_t record_words, uint32_t chains, uint32_t lanes,
     struct error *error)
 {
-	/* A chain's first and last chunk may be nearly empty. */
-	uint64_t chunk_count = records * record_words / CHAIN_CHUNK_WORDS + 1 + 2 * (uint64_t)chains;
+	const uint64_t chunk_count = records * record_words / CHAIN_CHUNK_WORDS + spare_chunks(chains, lanes);
 
-	CHECK(chunk_count < NONE);
-	*pool = (struct chain_pool){ .chunk_count = (uint32_t)chunk_count, .first_free = NONE };
+	CHECK(chunk_count < NONE && lanes > 0 && (record_words == 1 || record_words == 2));
+	*pool = (struct chain_pool){ .chunk_count = (uint32_t)chunk_count, .first_free = NONE,
+		.record_words = record_words, .lanes = lanes, .chains_left = chains };
 	/* calloc, not malloc: untouched pages cost nothing and stay so. */
 	pool->chunks = calloc(chunk_count, sizeof pool->chunks[0]);
-	if (!pool->chunks)
+	pool->open = calloc((size_t)2 * chains * lanes, sizeof *pool->open);
+	if (!pool->chunks || !pool->open)
 		return error_set(error, STATUS_NO_MEMORY, "store: no memory for queues of %llu records",
 		    (unsigned long long)records);
 	return STATUS_OK;
@@ -27,6 +38,7 @@ chain_pool_init(struct chain_pool *pool, uint64_t records, uint32_t record_words
 void
 chain_pool_deinit(struct chain_pool *pool)
 {
+	free(pool->open);
 	free(pool->chunks);
 }
 
@@ -36,11 +48,20 @@ chain_pool_bytes(const struct chain_pool *pool)
 	return (uint64_t)pool->fresh * CHAIN_CHUNK_BYTES;
 }
 
-static uint32_t
-chunk_take(struct chain_pool *pool)
+static uint32_t *
+link_behind(struct chain_pool *pool, struct chain *chain, uint32_t previous)
 {
-	uint32_t at = pool->first_free;
+	return previous == NONE ? &chain->first : &pool->chunks[previous].next;
+}
 
+/* Adds an empty chunk behind `previous`, or at the front if that is NONE. Returns NONE if the pool has none. */
+static uint32_t
+link_chunk(struct chain_pool *pool, struct chain *chain, uint32_t previous, uint32_t lane)
+{
+	uint32_t *link = link_behind(pool, chain, previous), at = pool->first_free;
+	struct chain_chunk *chunk;
+
+	CHECK(lane < pool->lanes);
 	if (at != NONE)
 		pool->first_free = pool->chunks[at].next;
 	else if (pool->fresh < pool->chunk_count)
@@ -48,62 +69,66 @@ chunk_take(struct chain_pool *pool)
 	else
 		return NONE;
 	pool->used++;
-	pool->chunks[at].next = NONE;
-	pool->chunks[at].begin = pool->chunks[at].end = 0;
+	chunk = &pool->chunks[at];
+	chunk->next = *link;
+	chunk->begin = chunk->end = 0;
+	chunk->lane = lane;
+	if (chain->last == previous)
+		chain->last = at;
+	*link = at;
 	return at;
-}
-
-static void
-chunk_give(struct chain_pool *pool, uint32_t at)
-{
-	pool->chunks[at].next = pool->first_free;
-	pool->first_free = at;
-	pool->used--;
 }
 
 /* Takes a chunk out of a chain; `previous` is its predecessor, NONE when it is the first. */
 static void
 unlink_chunk(struct chain_pool *pool, struct chain *chain, uint32_t previous, uint32_t at)
 {
-	uint32_t next = pool->chunks[at].next;
+	struct chain_chunk *chunk = &pool->chunks[at];
 
-	if (previous == NONE)
-		chain->first = next;
-	else
-		pool->chunks[previous].next = next;
+	*link_behind(pool, chain, previous) = chunk->next;
 	if (chain->last == at)
 		chain->last = previous;
 	if (chain->swept == at)
 		chain->swept = previous;
-	chunk_give(pool, at);
+	if (chain->tails[chunk->lane] == at)
+		chain->tails[chunk->lane] = NONE;
+	if (chain->kept[chunk->lane] == at)
+		chain->kept[chunk->lane] = NONE;
+	chunk->next = pool->first_free;
+	pool->first_free = at;
+	pool->used--;
 }
 
 void
-chain_init(struct chain *chain, uint32_t record_words)
+chain_init(struct chain_pool *pool, struct chain *chain)
 {
-	CHECK(record_words > 0 && CHAIN_CHUNK_WORDS % record_words == 0);
-	*chain = (struct chain){ .first = NONE, .last = NONE, .swept = NONE, .record_words = record_words };
+	uint32_t *open;
+
+	CHECK(pool->chains_left > 0);
+	open = pool->open + (size_t)2 * pool->lanes * --pool->chains_left;
+	memset(open, 0xff, sizeof *open * 2 * pool->lanes);
+	*chain = (struct chain){ .first = NONE, .last = NONE, .swept = NONE, .tails = open, .kept = open + pool->lanes };
+}
+
+static bool
+has_room(const struct chain_pool *pool, uint32_t at)
+{
+	return at != NONE && pool->chunks[at].end < CHAIN_CHUNK_WORDS;
 }
 
 bool
-chain_push(struct chain_pool *pool, struct chain *chain, const uint32_t *record)
+chain_push(struct chain_pool *pool, struct chain *chain, uint32_t lane, const uint32_t *record)
 {
+	uint32_t *tail = &chain->tails[lane];
 	struct chain_chunk *chunk;
 
-	if (chain->last == NONE || pool->chunks[chain->last].end == CHAIN_CHUNK_WORDS) {
-		uint32_t at = chunk_take(pool);
-
-		if (at == NONE)
-			return false;
-		if (chain->last == NONE)
-			chain->first = at;
-		else
-			pool->chunks[chain->last].next = at;
-		chain->last = at;
-	}
-	chunk = &pool->chunks[chain->last];
-	memcpy(&chunk->words[chunk->end], record, chain->record_words * sizeof *record);
-	chunk->end += chain->record_words;
+	if (!has_room(pool, *tail) && (*tail = link_chunk(pool, chain, chain->last, lane)) == NONE)
+		return false;
+	chunk = &pool->chunks[*tail];
+	chunk->words[chunk->end] = record[0];
+	if (pool->record_words == 2)
+		chunk->words[chunk->end + 1] = record[1];
+	chunk->end += pool->record_words;
 	chain->count++;
 	return true;
 }
@@ -119,6 +144,12 @@ chain_peek(const struct chain_pool *pool, const struct chain *chain)
 	return &chunk->words[chunk->begin];
 }
 
+uint32_t
+chain_peek_lane(const struct chain_pool *pool, const struct chain *chain)
+{
+	return pool->chunks[chain->first].lane;
+}
+
 const uint32_t *
 chain_peek_ahead(const struct chain_pool *pool, const struct chain *chain, uint32_t ahead)
 {
@@ -128,7 +159,7 @@ chain_peek_ahead(const struct chain_pool *pool, const struct chain *chain, uint3
 	if (chain->count <= ahead)
 		return NULL;
 	chunk = &pool->chunks[chain->first];
-	at = chunk->begin + ahead * chain->record_words;
+	at = chunk->begin + ahead * pool->record_words;
 	if (at < chunk->end)
 		return &chunk->words[at];
 	at -= chunk->end;
@@ -144,69 +175,46 @@ chain_drop(struct chain_pool *pool, struct chain *chain)
 
 	CHECK(chain->count > 0);
 	chain->count--;
-	chunk->begin += chain->record_words;
+	chunk->begin += pool->record_words;
 	if (chunk->begin < chunk->end)
 		return;
 	unlink_chunk(pool, chain, NONE, at);
 }
 
-static uint32_t
-next_to_sweep(const struct chain_pool *pool, const struct chain *chain)
+bool
+chain_sweep_take(struct chain_pool *pool, struct chain *chain, struct chain_chunk *taken)
 {
-	return chain->swept == NONE ? chain->first : pool->chunks[chain->swept].next;
+	const uint32_t at = *link_behind(pool, chain, chain->swept);
+
+	CHECK(pool->record_words == 1);
+	if (at == NONE) {
+		chain_sweep_restart(pool, chain);
+		return false;
+	}
+	*taken = pool->chunks[at];
+	chain->count -= taken->end - taken->begin;
+	unlink_chunk(pool, chain, chain->swept, at);
+	return true;
 }
 
-uint32_t *
-chain_sweep_begin(struct chain_pool *pool, struct chain *chain, uint32_t *count)
+void
+chain_sweep_keep(struct chain_pool *pool, struct chain *chain, uint32_t lane, uint32_t record)
 {
-	uint32_t at = next_to_sweep(pool, chain);
+	uint32_t *kept = &chain->kept[lane];
 	struct chain_chunk *chunk;
 
-	if (at == NONE) {
-		chain->swept = NONE;
-		return NULL;
+	if (!has_room(pool, *kept)) {
+		chain->swept = *kept = link_chunk(pool, chain, chain->swept, lane);
+		CHECK(*kept != NONE);
 	}
-	chunk = &pool->chunks[at];
-	*count = (chunk->end - chunk->begin) / chain->record_words;
-	return &chunk->words[chunk->begin];
-}
-
-/* Fills the predecessor up from the front of chunk `at`. */
-static void
-move_back(struct chain_pool *pool, uint32_t previous, uint32_t at)
-{
-	struct chain_chunk *to = &pool->chunks[previous], *from = &pool->chunks[at];
-	uint32_t have = to->end - to->begin, more = from->end - from->begin;
-
-	if (more > CHAIN_CHUNK_WORDS - have)
-		more = CHAIN_CHUNK_WORDS - have;
-	memmove(to->words, &to->words[to->begin], have * sizeof to->words[0]);
-	memcpy(&to->words[have], &from->words[from->begin], more * sizeof to->words[0]);
-	to->begin = 0;
-	to->end = have + more;
-	from->begin += more;
+	chunk = &pool->chunks[*kept];
+	chunk->words[chunk->end++] = record;
+	chain->count++;
 }
 
 void
-chain_sweep_end(struct chain_pool *pool, struct chain *chain, uint32_t kept)
-{
-	uint32_t previous = chain->swept, at = next_to_sweep(pool, chain);
-	struct chain_chunk *chunk = &pool->chunks[at];
-	uint32_t count = (chunk->end - chunk->begin) / chain->record_words;
-
-	CHECK(kept <= count);
-	chain->count -= count - kept;
-	chunk->end = chunk->begin + kept * chain->record_words;
-	if (kept > 0 && previous != NONE)
-		move_back(pool, previous, at);
-	if (chunk->begin == chunk->end)
-		unlink_chunk(pool, chain, previous, at);
-	else
-		chain->swept = at;
-}
-
-void
-chain_sweep_restart(struct chain *chain)
+chain_sweep_restart(const struct chain_pool *pool, struct chain *chain)
 {
 	chain->swept = NONE;
+	memset(chain->kept, 0xff, sizeof *chain->kept * pool->lanes);
 }

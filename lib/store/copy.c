@@ -46,7 +46,7 @@ shard_apply_patch(struct shard *shard, const struct now *now, const struct store
 {
 	const bool is_page = key_is_page(copy->key);
 	const struct tree_name name = is_page ? page_key_tree(copy->key) : (struct tree_name){ 0 };
-	uint32_t position;
+	uint64_t position;
 	struct item *base = is_page ? trees_page(&shard->trees, &name, page_key_number(copy->key)) :
 	    staged_find(shard, copy->digest, copy->key, &position);
 

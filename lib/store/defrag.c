@@ -66,7 +66,7 @@ copy_item(uint8_t *memory, const struct item *old)
 
 /* Returns false if a look at the address was enough. */
 static bool
-move_if_drained(struct shard *shard, uint32_t position)
+move_if_drained(struct shard *shard, uint64_t position)
 {
 	struct item *old = keymap_at(shard->map, position), *item;
 	uint8_t *memory;

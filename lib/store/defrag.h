@@ -25,7 +25,7 @@ enum defrag_stage { DEFRAG_IDLE = 0, DEFRAG_MOVE, DEFRAG_END };
 
 struct defrag {
 	uint8_t stage;        /* enum defrag_stage */
-	uint32_t position;    /* where the walk continues */
+	uint64_t position;    /* where the walk continues */
 	uint32_t evictions;   /* for free pages, that this round still allows */
 	int64_t owed_bytes;   /* of pages that the pass must still release to have been worthwhile */
 	uint64_t retired;     /* END: how many items were ever retired when the walk ended */

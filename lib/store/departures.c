@@ -39,7 +39,7 @@ departures_keep(const struct shard *shard, const struct now *now, const struct i
 const struct item *
 shard_now_unreported(const struct shard *shard, const struct now *now, struct view key, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 	const struct item *item = staged_find(shard, digest, key, &position);
 
 	if (item && shard_gone(shard, item, now->wall_ms) && !departures_is_unreported(shard, now, item))
@@ -50,7 +50,7 @@ shard_now_unreported(const struct shard *shard, const struct now *now, struct vi
 void
 shard_take_expired(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *item = shard->departures ? staged_find(shard, digest, key, &position) : NULL;
 
 	if (item && item_expired(item, now->wall_ms))
@@ -60,7 +60,7 @@ shard_take_expired(struct shard *shard, const struct now *now, struct view key, 
 struct item *
 departures_before_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *item = staged_find(shard, digest, key, &position);
 
 	if (!item || !item_expired(item, now->wall_ms) || !departures_is_unreported(shard, now, item))

@@ -30,11 +30,11 @@ void shard_take_expired(struct shard *shard, const struct now *now, struct view 
 /* shard_now and shard_walk for a resync: with expired keys that are not reported yet, as the receiver may lead next. */
 const struct item *shard_now_unreported(const struct shard *shard, const struct now *now, struct view key,
     uint64_t digest) ON_WORKER;
-const struct item *shard_walk_unreported(struct shard *shard, const struct now *now, uint32_t *position,
+const struct item *shard_walk_unreported(struct shard *shard, const struct now *now, uint64_t *position,
     uint32_t *steps) ON_WORKER;
 /* The same, but only items that expire within this time. It passes the others without reading them, if it can. */
 const struct item *shard_walk_expiring(struct shard *shard, const struct now *now, uint64_t within_ms,
-    uint32_t *position, uint32_t *steps) ON_WORKER;
+    uint64_t *position, uint32_t *steps) ON_WORKER;
 
 /* For lib/store. */
 

@@ -29,7 +29,7 @@ enum {
 };
 
 void
-evict_gone(struct shard *shard, struct item *item, uint32_t position)
+evict_gone(struct shard *shard, struct item *item, uint64_t position)
 {
 	if (__builtin_expect(shard->hold != NULL, 0))
 		hold_is_broken(shard->hold); /* a paused step may refer to a flushed item */
@@ -50,7 +50,8 @@ evict_is_due(const struct shard *shard, const struct now *now, const struct item
 uint32_t
 evict_expired(struct shard *shard, const struct now *now, uint32_t limit)
 {
-	uint32_t taken = 0, position;
+	uint32_t taken = 0;
+	uint64_t position;
 
 	while (limit-- > 0 && expiry_next(&shard->expiry, now->wall_ms, &position)) {
 		struct item *item = staged_at(shard, position);
@@ -80,7 +81,7 @@ resolve(const struct shard *shard, struct s3fifo_entry *entry)
 }
 
 static bool
-is_staged(const struct shard *shard, uint32_t position)
+is_staged(const struct shard *shard, uint64_t position)
 {
 	return shard->staging && staged_has(shard->staging, position);
 }
@@ -145,7 +146,7 @@ may_look(struct shard *shard, uint32_t looks)
 }
 
 void
-evict_item(struct shard *shard, struct item *item, uint32_t position, uint64_t digest)
+evict_item(struct shard *shard, struct item *item, uint64_t position, uint64_t digest)
 {
 	departures_note(shard, item, DEPARTURE_EVICTED);
 	if (item_client_flags(item) != 0) /* a string may have taken the key of a queue */
@@ -217,8 +218,8 @@ evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more)
 {
 	struct s3fifo_entry entry;
 	struct item *item, *last = NULL;
-	uint64_t digest, last_digest = 0;
-	uint32_t last_position = 0, looks = 0, stale = 0, last_reads = S3FIFO_FREQ_MAX;
+	uint64_t digest, last_digest = 0, last_position = 0;
+	uint32_t looks = 0, stale = 0, last_reads = S3FIFO_FREQ_MAX;
 	enum turn turn;
 
 	if (evict_expired(shard, now, 4) > 0 || (shard->trees.pages > 0 && reap_evict(shard, false)))
@@ -285,22 +286,16 @@ evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version)
 void
 evict_sweep_queue(struct shard *shard)
 {
-	struct chain *chain = shard->sweep_main ? &shard->queue.main : &shard->queue.small;
-	uint32_t count, kept = 0;
-	uint32_t *records = chain_sweep_begin(&shard->queue.pool, chain, &count);
+	struct s3fifo_entry entries[CHAIN_CHUNK_WORDS];
+	const uint32_t count = s3fifo_sweep_take(&shard->queue, shard->sweep_main, entries);
 
-	if (!records) {
+	if (count == 0) {
 		shard->sweep_main = !shard->sweep_main;
 		shard->queue_rounds++;
-		return;
 	}
-	for (uint32_t i = 0; i < count; i++) {
-		struct s3fifo_entry entry = s3fifo_entry_of(records[i], shard->sweep_main);
-
-		if (resolve(shard, &entry))
-			records[kept++] = s3fifo_record_of(entry.position, entry.mark);
-	}
-	chain_sweep_end(&shard->queue.pool, chain, kept);
+	for (uint32_t i = 0; i < count; i++)
+		if (resolve(shard, &entries[i]))
+			s3fifo_sweep_keep(&shard->queue, &entries[i]);
 }
 
 void
@@ -317,7 +312,7 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 		shard_see_flush(shard);
 	}
 	for (; limit > 0 && shard->sweep_position < shard->entries; limit--) {
-		uint32_t position = taken_next(&shard->taken, shard->sweep_position);
+		uint64_t position = taken_next(&shard->taken, shard->sweep_position);
 		struct item *item;
 
 		shard->sweep_position = position < shard->entries ? position + 1 : position;

@@ -10,17 +10,22 @@ enum { NOWHERE = 0, REACH = EXPIRY_BUCKETS - 1 };
 
 _Static_assert(EXPIRY_LEVELS * EXPIRY_BUCKETS < 256, "waits is a byte");
 
+/* A record has the low half of a position, and the high half is its lane. */
 enum status
-expiry_init(struct expiry *expiry, uint32_t positions, uint32_t records, struct error *error)
+expiry_init(struct expiry *expiry, uint64_t positions, uint64_t records, struct error *error)
 {
-	*expiry = (struct expiry){ .positions = positions };
+	const uint32_t lanes = (uint32_t)((positions - 1) >> 32) + 1;
+
+	*expiry = (struct expiry){ .positions = positions, .waits = calloc(positions, 1) };
+	if (!expiry->waits)
+		return error_set(error, STATUS_NO_MEMORY, "store: no memory for %llu expiries",
+		    (unsigned long long)positions);
+	if (chain_pool_init(&expiry->pool, records, 1, EXPIRY_LEVELS * EXPIRY_BUCKETS, lanes, error) != STATUS_OK)
+		return error->status;
 	for (uint32_t level = 0; level < EXPIRY_LEVELS; level++)
 		for (uint32_t bucket = 0; bucket < EXPIRY_BUCKETS; bucket++)
-			chain_init(&expiry->buckets[level][bucket], 1);
-	expiry->waits = calloc(positions, 1);
-	if (!expiry->waits)
-		return error_set(error, STATUS_NO_MEMORY, "store: no memory for %u expiries", positions);
-	return chain_pool_init(&expiry->pool, records, 1, EXPIRY_LEVELS * EXPIRY_BUCKETS, error);
+			chain_init(&expiry->pool, &expiry->buckets[level][bucket]);
+	return STATUS_OK;
 }
 
 void
@@ -59,7 +64,7 @@ bucket_from_index(const struct expiry *expiry, uint32_t level, uint32_t index)
 }
 
 static uint64_t
-waits_until_ms(const struct expiry *expiry, uint32_t position)
+waits_until_ms(const struct expiry *expiry, uint64_t position)
 {
 	uint32_t at = expiry->waits[position] - 1u;
 	uint32_t level = at / EXPIRY_BUCKETS;
@@ -108,7 +113,7 @@ bucket_for(const struct expiry *expiry, uint64_t expiry_ms, uint32_t *level)
 }
 
 void
-expiry_put(struct expiry *expiry, uint32_t position, uint64_t expiry_ms, uint64_t wall_ms)
+expiry_put(struct expiry *expiry, uint64_t position, uint64_t expiry_ms, uint64_t wall_ms)
 {
 	uint32_t level;
 	uint64_t bucket;
@@ -117,7 +122,8 @@ expiry_put(struct expiry *expiry, uint32_t position, uint64_t expiry_ms, uint64_
 	bucket = bucket_for(expiry, expiry_ms, &level);
 	if (expiry->waits[position] != NOWHERE && waits_until_ms(expiry, position) <= due_ms(level, bucket))
 		return;
-	if (!chain_push(&expiry->pool, &expiry->buckets[level][bucket % EXPIRY_BUCKETS], &position)) {
+	if (!chain_push(&expiry->pool, &expiry->buckets[level][bucket % EXPIRY_BUCKETS], (uint32_t)(position >> 32),
+	    &(uint32_t){ (uint32_t)position })) {
 		expiry->missed++;
 		return;
 	}
@@ -126,12 +132,12 @@ expiry_put(struct expiry *expiry, uint32_t position, uint64_t expiry_ms, uint64_
 
 /* The next valid record of a bucket that is due; false when the bucket is empty. */
 static bool
-bucket_pop(struct expiry *expiry, uint32_t level, uint32_t index, uint32_t *position)
+bucket_pop(struct expiry *expiry, uint32_t level, uint32_t index, uint64_t *position)
 {
 	struct chain *chain = &expiry->buckets[level][index];
 
 	while (chain->count > 0) {
-		*position = *chain_peek(&expiry->pool, chain);
+		*position = (uint64_t)chain_peek_lane(&expiry->pool, chain) << 32 | *chain_peek(&expiry->pool, chain);
 		chain_drop(&expiry->pool, chain);
 		if (expiry->waits[*position] == 1 + level * EXPIRY_BUCKETS + index) {
 			expiry->waits[*position] = NOWHERE;
@@ -142,7 +148,7 @@ bucket_pop(struct expiry *expiry, uint32_t level, uint32_t index, uint32_t *posi
 }
 
 bool
-expiry_next(struct expiry *expiry, uint64_t wall_ms, uint32_t *position)
+expiry_next(struct expiry *expiry, uint64_t wall_ms, uint64_t *position)
 {
 	catch_up(expiry, wall_ms);
 	/* From the top, so that what moves down is found on the lower level in its turn. */
@@ -159,7 +165,7 @@ expiry_next(struct expiry *expiry, uint64_t wall_ms, uint32_t *position)
 }
 
 bool
-expiry_may_be_over(const struct expiry *expiry, uint32_t position, uint64_t wall_ms)
+expiry_may_be_over(const struct expiry *expiry, uint64_t position, uint64_t wall_ms)
 {
 	uint32_t at = expiry->waits[position] - 1u, level = at / EXPIRY_BUCKETS;
 
@@ -171,19 +177,17 @@ expiry_may_be_over(const struct expiry *expiry, uint32_t position, uint64_t wall
 }
 
 bool
-expiry_drop_below(struct expiry *expiry, uint32_t position, uint32_t *cursor)
+expiry_drop_below(struct expiry *expiry, uint64_t position, uint64_t *cursor)
 {
 	for (; *cursor < EXPIRY_LEVELS * EXPIRY_BUCKETS; ++*cursor) {
 		struct chain *chain = &expiry->buckets[*cursor / EXPIRY_BUCKETS][*cursor % EXPIRY_BUCKETS];
-		uint32_t count, kept = 0;
-		uint32_t *records = chain_sweep_begin(&expiry->pool, chain, &count);
+		struct chain_chunk chunk;
 
-		if (!records)
+		if (!chain_sweep_take(&expiry->pool, chain, &chunk))
 			continue;
-		for (uint32_t i = 0; i < count; i++)
-			if (records[i] >= position)
-				records[kept++] = records[i];
-		chain_sweep_end(&expiry->pool, chain, kept);
+		for (uint32_t i = chunk.begin; i < chunk.end; i++)
+			if (((uint64_t)chunk.lane << 32 | chunk.words[i]) >= position)
+				chain_sweep_keep(&expiry->pool, chain, chunk.lane, chunk.words[i]);
 		return true;
 	}
 	return false;

@@ -32,26 +32,26 @@ struct expiry {
 	uint8_t *waits;          /* of a position: 1 + level * EXPIRY_BUCKETS + bucket; 0: nowhere */
 	uint64_t now[EXPIRY_LEVELS]; /* first bucket not yet due; the one before is being emptied, all others are empty */
 	uint64_t missed;
-	uint32_t positions;      /* how many are in use */
+	uint64_t positions;      /* how many are in use */
 };
 
-enum status expiry_init(struct expiry *expiry, uint32_t positions, uint32_t records, struct error *error) MUST_USE;
+enum status expiry_init(struct expiry *expiry, uint64_t positions, uint64_t records, struct error *error) MUST_USE;
 void expiry_deinit(struct expiry *expiry);
 uint64_t expiry_bytes(const struct expiry *expiry);
 
 /* The item at position expires at expiry_ms (not 0). */
-void expiry_put(struct expiry *expiry, uint32_t position, uint64_t expiry_ms, uint64_t wall_ms);
+void expiry_put(struct expiry *expiry, uint64_t position, uint64_t expiry_ms, uint64_t wall_ms);
 /*
  * The next position whose bucket has come, or false when none has. Its item may be
  * expired, expire later (put it again), or be none at all.
  */
-bool expiry_next(struct expiry *expiry, uint64_t wall_ms, uint32_t *position);
+bool expiry_next(struct expiry *expiry, uint64_t wall_ms, uint64_t *position);
 /* Whether the item at a position may have expired, as far as `missed` is 0: true up to a bucket's width too early. */
-bool expiry_may_be_over(const struct expiry *expiry, uint32_t position, uint64_t wall_ms);
+bool expiry_may_be_over(const struct expiry *expiry, uint64_t position, uint64_t wall_ms);
 /*
  * Drops the records of lower positions from one chunk. *cursor is 0 for the first call. Returns false when all chunks
  * are done.
  */
-bool expiry_drop_below(struct expiry *expiry, uint32_t position, uint32_t *cursor);
+bool expiry_drop_below(struct expiry *expiry, uint64_t position, uint64_t *cursor);
 
 #endif

@@ -15,13 +15,13 @@ enum {
 	ITEM_COST = 23,          /* bytes of table, queues and bitmaps for each item of a full shard */
 	CHEAP_PART = 16,         /* of the budget */
 	ADVANCE_STEPS = 128,
-	PRIME_GAP_MAX = 256,     /* keymap_buckets() rounds up by less */
+	PRIME_GAP_MAX = 288,     /* keymap_buckets() rounds up by less */
 };
 
 static uint32_t
 newest_buckets(const struct shard *shard)
 {
-	return (shard->entries - shard->growth.first) / KEYMAP_BUCKET_POSITIONS;
+	return (uint32_t)((shard->entries - shard->growth.first) / KEYMAP_BUCKET_POSITIONS);
 }
 
 static uint32_t
@@ -115,9 +115,11 @@ static uint32_t
 choose_buckets(const struct shard *shard, uint64_t needed, uint64_t mean_item_bytes)
 {
 	uint64_t item_cost = mean_item_bytes + ITEM_COST + expiry_cost(shard);
-	uint64_t last = buckets_for(full_bytes(shard), item_cost, SIZING_LOAD_PERCENT), next = last;
+	const uint64_t filling = buckets_for(full_bytes(shard), item_cost, SIZING_LOAD_PERCENT);
+	const uint64_t last = filling < KEYMAP_BUCKETS_MAX ? filling : KEYMAP_BUCKETS_MAX;
 	const uint64_t most = most_next(&shard->growth);
 	const uint64_t least = needed < least_next(shard) ? least_next(shard) : needed < most ? needed : most;
+	uint64_t next = last;
 
 	for (uint64_t smaller = buckets_before(shard, last, item_cost); smaller >= least; smaller = smaller * 2 / 3)
 		next = smaller;
@@ -176,7 +178,7 @@ open_level(struct shard *shard)
 	growth->cursor = growth->first;
 	growth->first = shard->entries;
 	growth->stage = GROWTH_MOVE;
-	shard->entries += growth->next_buckets * KEYMAP_BUCKET_POSITIONS;
+	shard->entries += (uint64_t)growth->next_buckets * KEYMAP_BUCKET_POSITIONS;
 	fit_to_level(shard);
 }
 
@@ -219,7 +221,7 @@ prepare_level(struct shard *shard, bool is_forced)
 }
 
 static void
-move_bit(struct taken *bits, uint32_t from, uint32_t to)
+move_bit(struct taken *bits, uint64_t from, uint64_t to)
 {
 	if (!taken_has(bits, from))
 		return;
@@ -228,11 +230,11 @@ move_bit(struct taken *bits, uint32_t from, uint32_t to)
 }
 
 static void
-move_key(struct shard *shard, const struct now *now, uint32_t from, const struct item *item)
+move_key(struct shard *shard, const struct now *now, uint64_t from, const struct item *item)
 {
 	uint64_t digest =
 	    item == &keymap_nothing ? staged_digest_at(shard->staging, from) : keymap_digest_of(shard->map, item);
-	uint32_t to = keymap_move(shard->map, from, digest);
+	uint64_t to = keymap_move(shard->map, from, digest);
 
 	move_bit(&shard->taken, from, to);
 	move_bit(&shard->shown, from, to);
@@ -250,7 +252,7 @@ static void
 move_keys(struct shard *shard, const struct now *now)
 {
 	struct growth *growth = &shard->growth;
-	uint32_t left = growth->first - growth->cursor, count = left < STEP_POSITIONS ? left : STEP_POSITIONS;
+	uint64_t left = growth->first - growth->cursor, count = left < STEP_POSITIONS ? left : STEP_POSITIONS;
 	const struct item *items[STEP_POSITIONS];
 
 	for (uint32_t i = 0; i < count; i++) {
@@ -267,8 +269,8 @@ move_keys(struct shard *shard, const struct now *now)
 	if (count < left)
 		return;
 	keymap_end_moves(shard->map);
-	chain_sweep_restart(&shard->queue.small);
-	chain_sweep_restart(&shard->queue.main);
+	chain_sweep_restart(&shard->queue.pool, &shard->queue.small);
+	chain_sweep_restart(&shard->queue.pool, &shard->queue.main);
 	shard->sweep_main = false; /* items pass from the small queue to the main one, so that comes last */
 	growth->cursor = shard->queue_rounds;
 	growth->stage = GROWTH_QUEUES;
@@ -278,7 +280,7 @@ static void
 sweep_queues(struct shard *shard)
 {
 	evict_sweep_queue(shard);
-	if (shard->queue_rounds - shard->growth.cursor < 2)
+	if (shard->queue_rounds - (uint32_t)shard->growth.cursor < 2)
 		return;
 	shard->growth.cursor = 0;
 	shard->growth.stage = GROWTH_EXPIRY;
@@ -296,9 +298,9 @@ sweep_expiry(struct shard *shard)
 }
 
 static void
-release_bits(struct taken *bits, uint32_t from, uint32_t to)
+release_bits(struct taken *bits, uint64_t from, uint64_t to)
 {
-	hugemem_release(bits->words + from / 64, (to / 64 - from / 64) * sizeof(uint64_t));
+	hugemem_release(taken_word(bits, from), (to / 64 - from / 64) * sizeof(uint64_t));
 }
 
 /* Each step overlaps the one before, so that a page on the border between them is released too. */
@@ -306,9 +308,9 @@ static void
 release_level(struct shard *shard)
 {
 	struct growth *growth = &shard->growth;
-	uint32_t from = growth->cursor > RELEASE_POSITIONS ? growth->cursor - RELEASE_POSITIONS : 0;
-	uint32_t left = growth->first - growth->cursor;
-	uint32_t to = growth->cursor + (left < RELEASE_POSITIONS ? left : RELEASE_POSITIONS);
+	uint64_t from = growth->cursor > RELEASE_POSITIONS ? growth->cursor - RELEASE_POSITIONS : 0;
+	uint64_t left = growth->first - growth->cursor;
+	uint64_t to = growth->cursor + (left < RELEASE_POSITIONS ? left : RELEASE_POSITIONS);
 	uint64_t old_buckets = (growth->first - growth->live_from) / KEYMAP_BUCKET_POSITIONS;
 
 	keymap_release(shard->map, from, to);
@@ -442,16 +444,16 @@ shard_hold_positions(struct shard *shard, const struct now *now)
 	shard->growth.held_until_ns = now->mono_ns + HOLD_SECONDS * NS_PER_SEC;
 }
 
-uint32_t
+uint64_t
 shard_moved_below(const struct shard *shard)
 {
 	return shard->growth.stage == GROWTH_MOVE ? shard->growth.cursor : shard->growth.first;
 }
 
-uint32_t
+uint64_t
 shard_random_position(const struct shard *shard, uint64_t random)
 {
-	uint32_t from = shard_moved_below(shard);
+	uint64_t from = shard_moved_below(shard);
 
-	return from + (uint32_t)(random % (shard->entries - from));
+	return from + random % (shard->entries - from);
 }

@@ -26,13 +26,13 @@
 enum growth_stage { GROWTH_IDLE = 0, GROWTH_PREPARE, GROWTH_MOVE, GROWTH_QUEUES, GROWTH_EXPIRY, GROWTH_RELEASE };
 
 struct growth {
-	uint32_t first;         /* the first position of the newest level */
-	uint32_t live_from;     /* lower positions take no memory any more */
+	uint64_t first;         /* the first position of the newest level */
+	uint64_t live_from;     /* lower positions take no memory any more */
 	uint32_t due_at;        /* the table grows at this number of keys; 0: it cannot grow */
 	uint32_t buckets_max;   /* of one level */
 	uint32_t buckets_left;  /* for all further levels */
 	uint32_t next_buckets;  /* PREPARE: of the next level */
-	uint32_t cursor;        /* MOVE, RELEASE: a position; QUEUES: shard.queue_rounds at first; EXPIRY: a bucket */
+	uint64_t cursor;        /* MOVE, RELEASE: a position; QUEUES: shard.queue_rounds at first; EXPIRY: a bucket */
 	uint32_t insertions;
 	uint8_t stage;          /* enum growth_stage */
 	uint64_t charged_bytes; /* PREPARE: what the next level costs so far */

@@ -59,7 +59,7 @@ const struct item *
 shard_next_spared(struct shard *shard, const struct now *now, uint32_t *steps)
 {
 	while (shard->staged && *steps > 0) {
-		uint32_t position = taken_next(&shard->spared, shard->spared_position);
+		uint64_t position = taken_next(&shard->spared, shard->spared_position);
 		const struct item *item;
 
 		if (position == shard->entries)
@@ -79,7 +79,7 @@ shard_next_spared(struct shard *shard, const struct now *now, uint32_t *steps)
 
 /* The item's entry in the small queue becomes stale. False: the queues have too many stale entries already. */
 static bool
-move_to_main(struct shard *shard, struct item *item, uint32_t position)
+move_to_main(struct shard *shard, struct item *item, uint64_t position)
 {
 	if (s3fifo_sweep_due(&shard->queue))
 		return false;
@@ -91,7 +91,7 @@ move_to_main(struct shard *shard, struct item *item, uint32_t position)
 bool
 shard_raise_heat(struct shard *shard, const struct now *now, struct view key, uint64_t digest, uint8_t heat)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *item = staged_find(shard, digest, key, &position);
 	/* At least one more pass through the main queue, so that the next report arrives in time. */
 	uint8_t count = heat & HEAT_COUNT ? heat & HEAT_COUNT : 1, freq;

@@ -24,7 +24,7 @@ hold_end(struct hold *hold)
 void
 hold_key(struct hold *hold, struct view key, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 
 	if (staged_find(hold->shard, digest, key, &position))
 		hold->keys[digest % HOLD_BITS / 64] |= 1ull << digest % 64;

@@ -200,10 +200,17 @@ level_of(uint64_t only_level)
 	return (struct level){ (uint32_t)(only_level >> 32), (uint32_t)only_level };
 }
 
+/* The digest's upper half alone would fill the buckets of the largest tables unevenly. */
 static inline uint32_t
 home_of(struct level level, uint64_t digest)
 {
-	return level.first + (uint32_t)((digest >> 32) * level.count >> 32);
+	return level.first + (uint32_t)((unsigned __int128)digest * level.count >> 64);
+}
+
+static inline uint64_t
+position_of(uint32_t bucket, uint32_t way)
+{
+	return (uint64_t)bucket * KEYMAP_BUCKET_POSITIONS + way;
 }
 
 /* The bucket that a key tries after this one. Their number is prime, so the key reaches every one of them. */
@@ -260,7 +267,7 @@ search_for(const struct keymap *map, struct level level, uint64_t digest)
 
 /* The next word, or 0 at the end; *position is where it stands. */
 static inline uint64_t
-search_next(const struct keymap *map, struct search *search, uint64_t digest, uint32_t *position)
+search_next(const struct keymap *map, struct search *search, uint64_t digest, uint64_t *position)
 {
 	for (;;) {
 		const struct bucket *bucket = &map->buckets[search->at];
@@ -270,7 +277,7 @@ search_next(const struct keymap *map, struct search *search, uint64_t digest, ui
 			uint64_t word = __atomic_load_n(&bucket->words[way], __ATOMIC_ACQUIRE);
 
 			search->ways &= search->ways - 1;
-			*position = search->at * KEYMAP_BUCKET_POSITIONS + way;
+			*position = position_of(search->at, way);
 			if (__builtin_expect(word >> TAG_SHIFT == tag_of(digest), 1)) /* else it was taken out just now */
 				return word;
 		}
@@ -285,7 +292,7 @@ static struct item *
 guess(const struct keymap *map, struct level level, uint64_t digest)
 {
 	struct search search = search_for(map, level, digest);
-	uint32_t position;
+	uint64_t position;
 	uint64_t word = search_next(map, &search, digest, &position);
 
 	return word ? item_of(word) : NULL;
@@ -382,7 +389,7 @@ keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t
 }
 
 static inline struct item *
-find_in_level(const struct keymap *map, struct level level, uint64_t digest, struct view key, uint32_t *position)
+find_in_level(const struct keymap *map, struct level level, uint64_t digest, struct view key, uint64_t *position)
 {
 	struct search search = search_for(map, level, digest);
 	uint64_t word;
@@ -396,7 +403,7 @@ find_in_level(const struct keymap *map, struct level level, uint64_t digest, str
 
 /* A key is stored in the new level before it leaves the old one, so a search in this order cannot miss it. */
 static __attribute__((noinline)) struct item *
-find_in_two_levels(const struct keymap *map, uint64_t digest, struct view key, uint32_t *position)
+find_in_two_levels(const struct keymap *map, uint64_t digest, struct view key, uint64_t *position)
 {
 	for (;;) {
 		uint32_t newest = __atomic_load_n(&map->newest, __ATOMIC_ACQUIRE);
@@ -414,7 +421,7 @@ find_in_two_levels(const struct keymap *map, uint64_t digest, struct view key, u
 
 /* For a key that is not the first with its tag in its home bucket. */
 static __attribute__((noinline)) struct item *
-find_further(const struct keymap *map, uint64_t only_level, uint64_t digest, struct view key, uint32_t *position)
+find_further(const struct keymap *map, uint64_t only_level, uint64_t digest, struct view key, uint64_t *position)
 {
 	struct item *item = find_in_level(map, level_of(only_level), digest, key, position);
 
@@ -424,7 +431,7 @@ find_further(const struct keymap *map, uint64_t only_level, uint64_t digest, str
 }
 
 struct item *
-keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint32_t *position)
+keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint64_t *position)
 {
 	uint64_t only_level = __atomic_load_n(&map->only_level, __ATOMIC_ACQUIRE), word;
 	uint32_t home, ways;
@@ -437,7 +444,7 @@ keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint32_t
 	if (__builtin_expect(ways != 0, 1)) {
 		word = __atomic_load_n(&map->buckets[home].words[__builtin_ctz(ways)], __ATOMIC_ACQUIRE);
 		if (holds_key(word) && item_has_key(item_of(word), key)) {
-			*position = home * KEYMAP_BUCKET_POSITIONS + (uint32_t)__builtin_ctz(ways);
+			*position = position_of(home, (uint32_t)__builtin_ctz(ways));
 			return item_of(word);
 		}
 	}
@@ -445,7 +452,7 @@ keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint32_t
 }
 
 /* Stores a word in the newest level, which must have room. Returns its position. */
-static inline uint32_t
+static inline uint64_t
 place_word(struct keymap *map, uint64_t digest, uint64_t word)
 {
 	struct level level = map->levels[map->newest];
@@ -456,16 +463,16 @@ place_word(struct keymap *map, uint64_t digest, uint64_t word)
 	way = (uint32_t)__builtin_ctz(free);
 	/* Whoever sees the word sees the item, and that it was counted on the way. */
 	__atomic_store_n(&map->buckets[at].words[way], word, __ATOMIC_RELEASE);
-	return at * KEYMAP_BUCKET_POSITIONS + way;
+	return position_of(at, way);
 }
 
 bool
-keymap_put(struct keymap *map, uint64_t digest, const struct item *item, uint32_t *position)
+keymap_put(struct keymap *map, uint64_t digest, const struct item *item, uint64_t *position)
 {
 	CHECK(tag_of(digest) != 0);
 	if (map->ops)
 		return map->ops->put(map->other, digest, item, position);
-	if (map->used == map->levels[map->newest].count * KEYMAP_WAYS)
+	if (map->used == (uint64_t)map->levels[map->newest].count * KEYMAP_WAYS)
 		return false;
 	map->used++;
 	*position = place_word(map, digest, word_of(digest, item));
@@ -473,13 +480,13 @@ keymap_put(struct keymap *map, uint64_t digest, const struct item *item, uint32_
 }
 
 static inline uint64_t *
-word_at(const struct keymap *map, uint32_t position)
+word_at(const struct keymap *map, uint64_t position)
 {
 	return &map->buckets[position / KEYMAP_BUCKET_POSITIONS].words[position % KEYMAP_BUCKET_POSITIONS];
 }
 
 void
-keymap_replace(struct keymap *map, uint32_t position, uint64_t digest, const struct item *item)
+keymap_replace(struct keymap *map, uint64_t position, uint64_t digest, const struct item *item)
 {
 	if (map->ops)
 		map->ops->replace(map->other, position, digest, item);
@@ -488,9 +495,9 @@ keymap_replace(struct keymap *map, uint32_t position, uint64_t digest, const str
 }
 
 void
-keymap_remove(struct keymap *map, uint32_t position, uint64_t digest)
+keymap_remove(struct keymap *map, uint64_t position, uint64_t digest)
 {
-	uint32_t own = position / KEYMAP_BUCKET_POSITIONS;
+	uint32_t own = (uint32_t)(position / KEYMAP_BUCKET_POSITIONS);
 	struct level level = map->levels[map->newest];
 
 	if (map->ops) {
@@ -507,7 +514,7 @@ keymap_remove(struct keymap *map, uint32_t position, uint64_t digest)
 }
 
 struct item *
-keymap_at(const struct keymap *map, uint32_t position)
+keymap_at(const struct keymap *map, uint64_t position)
 {
 	uint64_t word;
 
@@ -518,7 +525,7 @@ keymap_at(const struct keymap *map, uint32_t position)
 }
 
 void
-keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n)
+keymap_prefetch(const struct keymap *map, const uint64_t *positions, uint32_t n)
 {
 	for (uint32_t i = 0; !map->ops && i < n; i++)
 		prefetch_read(keymap_at(map, positions[i]));
@@ -546,12 +553,12 @@ keymap_prefetch_home(const struct keymap *map, uint64_t digest)
 		prefetch_write(&map->buckets[home_of(level_of(only_level), digest)]);
 }
 
-uint32_t
+uint64_t
 keymap_home_position(const struct keymap *map, uint64_t digest)
 {
 	const uint64_t only_level = __atomic_load_n(&map->only_level, __ATOMIC_RELAXED);
 
-	return only_level != 0 ? home_of(level_of(only_level), digest) * KEYMAP_BUCKET_POSITIONS : 0;
+	return only_level != 0 ? position_of(home_of(level_of(only_level), digest), 0) : 0;
 }
 
 uint32_t
@@ -595,11 +602,11 @@ keymap_add_level(struct keymap *map, uint32_t buckets)
 	__atomic_store_n(&map->only_level, 0, __ATOMIC_RELEASE);
 }
 
-uint32_t
-keymap_move(struct keymap *map, uint32_t position, uint64_t digest)
+uint64_t
+keymap_move(struct keymap *map, uint64_t position, uint64_t digest)
 {
 	uint64_t word = *word_at(map, position);
-	uint32_t to;
+	uint64_t to;
 
 	CHECK(word >> TAG_SHIFT == tag_of(digest));
 	to = place_word(map, digest, word);
@@ -607,12 +614,12 @@ keymap_move(struct keymap *map, uint32_t position, uint64_t digest)
 	return to;
 }
 
-uint32_t
-keymap_moved_to(const struct keymap *map, uint32_t position)
+uint64_t
+keymap_moved_to(const struct keymap *map, uint64_t position)
 {
 	uint64_t word = *word_at(map, position);
 
-	return word != 0 && !holds_key(word) ? (uint32_t)word : position;
+	return word != 0 && !holds_key(word) ? word : position;
 }
 
 void
@@ -624,8 +631,8 @@ keymap_end_moves(struct keymap *map)
 }
 
 void
-keymap_release(struct keymap *map, uint32_t from, uint32_t to)
+keymap_release(struct keymap *map, uint64_t from, uint64_t to)
 {
 	hugemem_release(&map->buckets[from / KEYMAP_BUCKET_POSITIONS],
-	    (uint64_t)(to - from) / KEYMAP_BUCKET_POSITIONS * KEYMAP_BUCKET_BYTES);
+	    (to - from) / KEYMAP_BUCKET_POSITIONS * KEYMAP_BUCKET_BYTES);
 }

@@ -5,7 +5,7 @@
  *
  * Intuition: a GET should wait for memory as rarely as possible. So a bucket is one cache line with seven words, and
  *   each word has an item's address and 16 bits of its key's digest, the tag. Only an item with the right tag is read.
- * How: a word is tag << 48 | address. The digest's upper half selects the key's home bucket. If that is full, the key
+ * How: a word is tag << 48 | address. The digest's upper bits select the key's home bucket. If that is full, the key
  *   probes further by double hashing, and each bucket on the way counts it in one of 16 classes. A search continues
  *   only from a bucket that some key of the same class has passed. A key keeps its position, so queues can store it.
  * Source: Folly's F14 (Bronson and Shi, 2019) has one such counter. Here that made misses read five buckets: items
@@ -36,7 +36,10 @@ enum {
 	KEYMAP_WAYS = 7,
 	KEYMAP_BUCKET_BYTES = 64,
 	KEYMAP_BUCKET_POSITIONS = 8, /* that a bucket has numbers for; the last one is never used */
-	KEYMAP_BUCKETS_MAX = (1 << 25) - 39, /* a prime; positions have 28 bits (s3fifo.h) */
+	KEYMAP_BUCKETS_MAX = 750000007, /* of a level. A prime, for 4.2 billion keys, so that 32 bits count them */
+	KEYMAP_POSITION_BITS = 35,      /* for all levels together */
+	/* A prime, for all levels of a table that has only some of the keys. A cursor must also name its shard. */
+	KEYMAP_PART_BUCKETS_MAX = (1 << 25) - 39,
 };
 
 struct keymap;
@@ -56,11 +59,11 @@ struct keymap_ops {
 	void *(*create)(uint32_t entries, struct error *error);
 	void (*destroy)(void *table);
 	void (*guess)(const void *table, const uint64_t *const digests[], uint32_t n, struct item *items[]);
-	struct item *(*find)(const void *table, uint64_t digest, struct view key, uint32_t *position);
-	bool (*put)(void *table, uint64_t digest, const struct item *item, uint32_t *position);
-	void (*replace)(void *table, uint32_t position, uint64_t digest, const struct item *item);
-	void (*remove)(void *table, uint32_t position, uint64_t digest);
-	struct item *(*at)(const void *table, uint32_t position);
+	struct item *(*find)(const void *table, uint64_t digest, struct view key, uint64_t *position);
+	bool (*put)(void *table, uint64_t digest, const struct item *item, uint64_t *position);
+	void (*replace)(void *table, uint64_t position, uint64_t digest, const struct item *item);
+	void (*remove)(void *table, uint64_t position, uint64_t digest);
+	struct item *(*at)(const void *table, uint64_t position);
 	void (*tick)(void *table, uint32_t limit);
 	uint32_t (*room)(const void *table);
 };
@@ -69,7 +72,10 @@ struct keymap_ops {
 uint32_t keymap_buckets(uint64_t words);
 /* Main thread, after EAL start; buckets from keymap_buckets. NULL with *error when memory is short. */
 struct keymap *keymap_create(uint32_t buckets, const uint8_t secret[16], struct error *error) MUST_USE ON_MAIN;
-/* The same for a compact table whose levels may have `buckets_total` together. `huge`: on transparent huge pages. */
+/*
+ * The same for a compact table in the kernel's memory, whose levels may have `buckets_total` together. `huge`: on
+ * transparent huge pages.
+ */
 struct keymap *keymap_create_growing(uint32_t buckets, uint32_t buckets_total, bool huge, const uint8_t secret[16],
     struct error *error) MUST_USE ON_MAIN;
 /* The same for another table. Its positions are below table_power_above(entries). */
@@ -87,23 +93,23 @@ void keymap_digest_four(const uint8_t secret[16], const struct view keys[4], uin
  */
 void keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[]);
 /* Reader. The item of a key and its position, or NULL. */
-struct item *keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint32_t *position);
+struct item *keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint64_t *position);
 
 /* Owner. Adds an item, or keymap_nothing, whose key is not there; false: the table is full. */
-bool keymap_put(struct keymap *map, uint64_t digest, const struct item *item, uint32_t *position) MUST_USE;
+bool keymap_put(struct keymap *map, uint64_t digest, const struct item *item, uint64_t *position) MUST_USE;
 /* Owner. Puts another item of the same key, or keymap_nothing, at a key's position. */
-void keymap_replace(struct keymap *map, uint32_t position, uint64_t digest, const struct item *item);
+void keymap_replace(struct keymap *map, uint64_t position, uint64_t digest, const struct item *item);
 /* Owner. Takes out what stands at a key's position. */
-void keymap_remove(struct keymap *map, uint32_t position, uint64_t digest);
+void keymap_remove(struct keymap *map, uint64_t position, uint64_t digest);
 
 /* Owner. What stands at a position: an item, keymap_nothing or NULL. */
-struct item *keymap_at(const struct keymap *map, uint32_t position);
+struct item *keymap_at(const struct keymap *map, uint64_t position);
 /* Owner. Starts to load the items at some taken positions of a compact table. */
-void keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n);
+void keymap_prefetch(const struct keymap *map, const uint64_t *positions, uint32_t n);
 /* Owner. Starts to load the bucket that a search reads first, in a compact table that is not growing. */
 void keymap_prefetch_home(const struct keymap *map, uint64_t digest);
 /* Owner. The first position of that bucket, or 0 in any other table. */
-uint32_t keymap_home_position(const struct keymap *map, uint64_t digest);
+uint64_t keymap_home_position(const struct keymap *map, uint64_t digest);
 /* Any thread. The digest of an item's key. */
 uint64_t keymap_digest_of(const struct keymap *map, const struct item *item);
 
@@ -121,12 +127,12 @@ void keymap_touch_next(struct keymap *map, uint64_t from, uint64_t to);
 /* Adds a level, which gets all new keys. The moves to the level before must have ended. */
 void keymap_add_level(struct keymap *map, uint32_t buckets);
 /* Moves the key at a position of the old level to the new one, and returns its new position. */
-uint32_t keymap_move(struct keymap *map, uint32_t position, uint64_t digest);
+uint64_t keymap_move(struct keymap *map, uint64_t position, uint64_t digest);
 /* The position to which a key has moved from this one, or else this one. */
-uint32_t keymap_moved_to(const struct keymap *map, uint32_t position);
+uint64_t keymap_moved_to(const struct keymap *map, uint64_t position);
 /* The old level holds no key any more. */
 void keymap_end_moves(struct keymap *map);
 /* Releases the memory of a range of whole buckets in former levels. */
-void keymap_release(struct keymap *map, uint32_t from, uint32_t to);
+void keymap_release(struct keymap *map, uint64_t from, uint64_t to);
 
 #endif

@@ -96,7 +96,6 @@ create_table(uint32_t entries, struct error *error)
 	if (table) {
 		*table = (struct table){ .entries = entries, .free_slots = entries };
 		choose_factor(table);
-		chain_init(&table->removed, 1);
 		snprintf(name, sizeof name, "%p", (void *)table); /* it must be unique */
 		table->hash = rte_hash_create(&(struct rte_hash_parameters){ .name = name, .entries = entries,
 		    .key_len = sizeof(uint64_t), .hash_func = low_half, .socket_id = SOCKET_ID_ANY,
@@ -106,7 +105,8 @@ create_table(uint32_t entries, struct error *error)
 		error_set(error, STATUS_NO_MEMORY, "store: an rte_hash of %u entries needs %llu MiB of DPDK memory; "
 		    "reserve more huge pages, lower items_max or set table: compact", entries,
 		    (unsigned long long)(table_bytes_of(entries) >> 20));
-	} else if (chain_pool_init(&table->pool, entries, 1, 1, error) == STATUS_OK) {
+	} else if (chain_pool_init(&table->pool, entries, 1, 1, 1, error) == STATUS_OK) {
+		chain_init(&table->pool, &table->removed);
 		rte_hash_set_cmp_func(table->hash, keys_differ);
 		return table;
 	}
@@ -156,7 +156,7 @@ guess_items(const void *state, const uint64_t *const digests[], uint32_t n, stru
 }
 
 static struct item *
-find_item(const void *state, uint64_t digest, struct view key, uint32_t *position)
+find_item(const void *state, uint64_t digest, struct view key, uint64_t *position)
 {
 	const struct table *table = state;
 
@@ -209,7 +209,7 @@ store_item(struct table *table, uint64_t key, const struct item *item)
 }
 
 static bool
-put_item(void *state, uint64_t digest, const struct item *item, uint32_t *position)
+put_item(void *state, uint64_t digest, const struct item *item, uint64_t *position)
 {
 	struct table *table = state;
 	struct item *present;
@@ -241,28 +241,28 @@ key_at(const struct table *table, uint32_t position)
 }
 
 static void
-replace_item(void *state, uint32_t position, uint64_t digest, const struct item *item)
+replace_item(void *state, uint64_t position, uint64_t digest, const struct item *item)
 {
 	struct table *table = state;
 
-	CHECK(store_item(table, table->ordinal_max == 0 ? digest : key_at(table, position), item));
+	CHECK(store_item(table, table->ordinal_max == 0 ? digest : key_at(table, (uint32_t)position), item));
 }
 
 static void
-remove_item(void *state, uint32_t position, uint64_t digest)
+remove_item(void *state, uint64_t position, uint64_t digest)
 {
 	struct table *table = state;
-	uint64_t key = table->ordinal_max == 0 ? digest : key_at(table, position);
-	uint32_t slot = slot_at(table, position);
+	uint64_t key = table->ordinal_max == 0 ? digest : key_at(table, (uint32_t)position);
+	uint32_t slot = slot_at(table, (uint32_t)position);
 
 	CHECK(rte_hash_del_key_with_hash(table->hash, &key, (uint32_t)key) == (int32_t)slot);
-	CHECK(chain_push(&table->pool, &table->removed, &slot));
+	CHECK(chain_push(&table->pool, &table->removed, 0, &slot));
 }
 
 static struct item *
-item_at(const void *state, uint32_t position)
+item_at(const void *state, uint64_t position)
 {
-	uint64_t key = key_at(state, position);
+	uint64_t key = key_at(state, (uint32_t)position);
 	struct item *item;
 
 	return key != 0 && look_up(state, key, &item) >= 0 ? item : NULL;

@@ -102,10 +102,10 @@ shard_load_size(struct shard *shard, const struct now *now, const struct shard_s
 void
 shard_load_prefetch(const struct shard *shard, uint64_t digest)
 {
-	const uint32_t position = keymap_home_position(shard->map, digest);
+	const uint64_t position = keymap_home_position(shard->map, digest);
 
-	prefetch_write(&shard->taken.words[position / 64]);
-	prefetch_write(&shard->shown.words[position / 64]);
+	prefetch_write(taken_word(&shard->taken, position));
+	prefetch_write(taken_word(&shard->shown, position));
 	if (shard->expiry.pool.used > 0)
 		prefetch_write(&shard->expiry.waits[position]);
 }
@@ -152,7 +152,7 @@ shard_load_overflows(const struct shard *shard, bool is_replica)
 void
 shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 	const struct item *item = staged_find(shard, digest, eviction->key, &position);
 
 	if (key_is_page(eviction->key)) /* they are in no queue */

@@ -124,7 +124,7 @@ shard_update_head(struct shard *shard, const struct now *now, struct item *old, 
 	const struct tree_head former = item_head(old);
 	const uint64_t expiry_ms = item_expiry_ms(old);
 	struct item *item;
-	uint32_t position;
+	uint64_t position;
 
 	CHECK(former.name.id == head->name.id && former.pages == head->pages && head->count > 0 && !shard->staged);
 	if (memcmp(former.roots, head->roots, sizeof former.roots) != 0 || /* the collection's record has them */

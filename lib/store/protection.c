@@ -337,7 +337,7 @@ static struct gain
 gain_of_item(struct shard *shard, const struct item *item, uint64_t digest)
 {
 	struct gain gain = { 0 };
-	uint32_t position;
+	uint64_t position;
 
 	gain_add(&gain, shard, item, 1);
 	gain_add(&gain, shard, staged_find(shard, digest, item_key(item), &position), -1);
@@ -382,7 +382,7 @@ protection_add(struct shard *shard, const struct item *item, int sign)
 }
 
 void
-protection_replace(struct shard *shard, uint32_t position, const struct item *old, struct item *item, uint64_t digest)
+protection_replace(struct shard *shard, uint64_t position, const struct item *old, struct item *item, uint64_t digest)
 {
 	const bool was_protected = shard_protects(shard, old);
 	const bool is_protected = shard_protects(shard, item);

@@ -103,7 +103,7 @@ bool protection_lets_grow(const struct shard *shard, int64_t bytes);
 
 /* These three keep the queues and the figures. A replacement has taken the old item's mark. */
 void protection_add(struct shard *shard, const struct item *item, int sign);
-void protection_replace(struct shard *shard, uint32_t position, const struct item *old, struct item *item,
+void protection_replace(struct shard *shard, uint64_t position, const struct item *old, struct item *item,
     uint64_t digest);
 void protection_publish(struct shard *shard);
 /* Updates the excess, and the shard's overdraft. protection_publish() includes that. */

@@ -20,7 +20,7 @@ enum {
 struct located {
 	struct item *item; /* NULL: there is none */
 	uint64_t digest;
-	uint32_t position;
+	uint64_t position;
 };
 
 static struct located

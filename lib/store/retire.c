@@ -18,17 +18,19 @@ enum { GATHERED_ITEMS = 640, GATHERED_BYTES = 64 << 10, GATHERED_MS = 10 };
 enum { FOUND_PINNED = 1 };
 
 enum status
-retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint64_t staged_max,
+retire_init(struct retire_list *list, uint64_t positions, uint64_t positions_max, uint64_t staged_max,
     struct error *error)
 {
 	uint64_t limit = positions / 4;
 
 	limit = limit < LIMIT_MIN ? LIMIT_MIN : limit > LIMIT_MAX ? LIMIT_MAX : limit;
 	list->limit = limit;
-	chain_init(&list->chain, RECORD_WORDS);
 	list->capacity = limit + positions_max;
 	/* A staged write has an item that is not counted yet, and may hide one. The ring is at most twice as long as was asked for. */
-	return chain_pool_init(&list->pool, list->capacity + 4ull * staged_max, RECORD_WORDS, 1, error);
+	if (chain_pool_init(&list->pool, list->capacity + 4ull * staged_max, RECORD_WORDS, 1, 1, error) != STATUS_OK)
+		return error->status;
+	chain_init(&list->pool, &list->chain);
+	return STATUS_OK;
 }
 
 bool
@@ -52,7 +54,7 @@ put(struct retire_list *list, const struct item *item, uint32_t mark)
 
 	if (list->put % RETIRE_BATCH == 0 && !list->is_gathering)
 		retire_stamp(list); /* of those before; this one may be unlinked only now */
-	CHECK(chain_push(&list->pool, &list->chain, record));
+	CHECK(chain_push(&list->pool, &list->chain, 0, record));
 	list->put++;
 }
 

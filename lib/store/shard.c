@@ -35,7 +35,7 @@ shard_flushed_below(const struct shard *shard)
 struct item *
 shard_find(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *item;
 
 	if (__builtin_expect(!shard->write_set, 1) || !write_set_find(shard->write_set, key, digest, &item))
@@ -279,7 +279,7 @@ count_items(struct shard *shard, int64_t items, int64_t bytes)
 
 /* This and insert() are compiled into each of the two that call them: a SET is not to pay for the other way to store. */
 static inline __attribute__((always_inline)) bool
-replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
+replace(struct shard *shard, uint64_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	const bool is_of_tree = item_is_head(item) || item_is_head(old) || item_is_page(item);
 	const bool was_protected = shard_protects(shard, old);
@@ -321,7 +321,7 @@ make_place(struct shard *shard, const struct now *now)
 
 /* The queue is read by nobody but the owner, so it may be set after the item is published. */
 static inline __attribute__((always_inline)) bool
-insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint8_t heat, uint32_t *position)
+insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint8_t heat, uint64_t *position)
 {
 	uint64_t bytes = item_bytes(item), weight = item_weight(item);
 
@@ -344,7 +344,7 @@ insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, u
 static inline __attribute__((always_inline)) bool
 put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps, uint8_t heat)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *old = staged_find(shard, digest, item_key(item), &position);
 	bool done = false;
 
@@ -405,7 +405,7 @@ shard_publish_successor(struct shard *shard, const struct now *now, struct item 
 
 /* The item that the owner saw at a position is gone. */
 static void
-count_out(struct shard *shard, uint32_t position, const struct item *item)
+count_out(struct shard *shard, uint64_t position, const struct item *item)
 {
 	uint64_t bytes = item_bytes(item);
 
@@ -424,7 +424,7 @@ count_out(struct shard *shard, uint32_t position, const struct item *item)
 }
 
 void
-shard_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
+shard_unlink(struct shard *shard, uint64_t position, struct item *item, uint64_t digest)
 {
 	count_out(shard, position, item);
 	staged_unlink(shard, position, item, digest, false);
@@ -433,7 +433,7 @@ shard_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t
 void
 shard_remove(struct shard *shard, struct item *item, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 
 	if (__builtin_expect(shard->write_set != NULL, 0)) {
 		write_set_remove(shard->write_set, item, digest);
@@ -458,7 +458,7 @@ shard_remove(struct shard *shard, struct item *item, uint64_t digest)
 static void
 forget_staged(struct shard *shard, struct view key, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *item;
 
 	if (!shard_is_staged(shard, digest))
@@ -470,7 +470,7 @@ forget_staged(struct shard *shard, struct view key, uint64_t digest)
 
 /* Puts an item into the table at once, also while writes are staged; none of its key is. */
 static bool
-put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint8_t heat, uint32_t *position)
+put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint8_t heat, uint64_t *position)
 {
 	struct staged *staging = shard->staging;
 	struct item *old;
@@ -553,7 +553,7 @@ bool
 shard_store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base)
 {
 	struct item *item;
-	uint32_t position;
+	uint64_t position;
 
 	if (__builtin_expect(shard->hold != NULL, 0))
 		hold_note_change(shard->hold, copy->key);
@@ -611,7 +611,7 @@ shard_repair(struct shard *shard, const struct now *now, const struct store_copy
 void
 shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, uint64_t version)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *item;
 
 	if (__builtin_expect(shard->hold != NULL, 0))

@@ -91,7 +91,7 @@ struct shard {
 	struct staged *staging; /* `staged` while writes are staged; NULL: they are published at once */
 	struct write_set *write_set; /* the open one, or NULL */
 	struct hold *hold;      /* of a paused one, or NULL */
-	uint32_t entries;       /* the end of the map's positions */
+	uint64_t entries;       /* the end of the map's positions */
 	uint32_t items_limit;   /* fewer than it has room for */
 	struct growth growth;
 	struct defrag defrag;
@@ -119,7 +119,7 @@ struct shard {
 		uint64_t floor;    /* flushes up to this one were swept out */
 		uint64_t fence;    /* and so many fences */
 	} swept, sweep;        /* done; and what the sweep under way is for */
-	uint32_t sweep_position;
+	uint64_t sweep_position;
 	uint32_t looks_owed;   /* items that evictions have examined beyond their own limit (evict.c) */
 	struct taken taken;    /* positions that hold an item */
 	struct taken shown;    /* ... that was not flushed: what walks tell of */
@@ -128,7 +128,7 @@ struct shard {
 	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
 	uint64_t period_from;  /* the turnover when `read_period` began */
 	bool has_reads_to_list; /* atomic (heat.h) */
-	uint32_t spared_position; /* where the search in `spared` continues */
+	uint64_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
 	struct departures *departures; /* NULL: nobody wants to know them (departures.h) */
 	uint64_t last_step;    /* the last staged write that belongs to a step */
@@ -184,7 +184,7 @@ shard_report_change(struct shard *shard, uint64_t digest, const struct item *ite
 }
 
 /* Takes the item that the owner sees at a position out of the table and retires it. */
-void shard_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest);
+void shard_unlink(struct shard *shard, uint64_t position, struct item *item, uint64_t digest);
 
 /* The two halves of shard_publish(). If shard_put() fails, the item is still the caller's. */
 uint64_t shard_fresh_version(struct shard *shard, const struct now *now);
@@ -230,7 +230,7 @@ bool shard_lacks_briefly(const struct shard *shard, uint64_t more);
 /* Like evict(), because the table is full. Returns false if nothing could go. */
 bool evict_for_table(struct shard *shard, const struct now *now);
 /* Evicts the item at a position. */
-void evict_item(struct shard *shard, struct item *item, uint32_t position, uint64_t digest);
+void evict_item(struct shard *shard, struct item *item, uint64_t position, uint64_t digest);
 /* Whether evict() has anything to take. */
 bool evict_is_possible(const struct shard *shard);
 /* An item of this version was evicted from one of the queues. Spares those that eviction must have passed before. */
@@ -238,7 +238,7 @@ void evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version);
 /* Whether the tick would evict. */
 bool shard_is_overfull(const struct shard *shard);
 /* Takes back an item that has expired or is hidden. */
-void evict_gone(struct shard *shard, struct item *item, uint32_t position);
+void evict_gone(struct shard *shard, struct item *item, uint64_t position);
 /* Whether an item is gone, and nobody needs it any more. */
 bool evict_is_due(const struct shard *shard, const struct now *now, const struct item *item);
 /* Looks at up to `limit` positions whose time has come; returns how many items it took back. */
@@ -251,7 +251,7 @@ bool evict_has_swept(const struct shard *shard);
 void evict_sweep_queue(struct shard *shard);
 
 /* The table is expected to have `positions`, and has at most `positions_max`. */
-enum status retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint64_t staged_max,
+enum status retire_init(struct retire_list *list, uint64_t positions, uint64_t positions_max, uint64_t staged_max,
     struct error *error) MUST_USE;
 /* There is room for an item that another one replaces. */
 bool retire_has_room(const struct retire_list *list);

@@ -32,12 +32,13 @@ init_bookkeeping(struct shard *shard, const struct store_config *config, const s
     struct error *error)
 {
 	bool grows = size->buckets_max > 0;
-	uint32_t all = size->positions_total, most = size->positions_max, expected = sizing_expected_positions(config);
-	uint32_t items_max = grows ? most : size->items_limit - size->uncharged.items; /* pages are in no queue */
+	uint64_t all = size->positions_total, most = size->positions_max, expected = sizing_expected_positions(config);
+	uint32_t items_max = grows ? sizing_items(size->buckets_max, SIZING_LOAD_MAX_PERCENT) :
+	    size->items_limit - size->uncharged.items; /* pages are in no queue */
 	uint32_t loan_max = LOAN_GROUPS * config->step_keys_max;
 
 	if (retire_init(&shard->retired, expected, most, config->staged_max + loan_max, error) != STATUS_OK ||
-	    s3fifo_init(&shard->queue, most, items_max, shard->budget_bytes, error) != STATUS_OK ||
+	    s3fifo_init(&shard->queue, all, most, items_max, shard->budget_bytes, error) != STATUS_OK ||
 	    expiry_init(&shard->expiry, all, grows ? 2 * most : most, error) != STATUS_OK ||
 	    taken_init(&shard->taken, all, error) != STATUS_OK || taken_init(&shard->shown, all, error) != STATUS_OK ||
 	    slots_init(&shard->slots, error) != STATUS_OK)
@@ -61,7 +62,7 @@ create_map(const struct store_config *config, const struct sizing *size, struct 
 {
 	if (config->table)
 		return keymap_create_other(config->table, size->entries, config->secret, error);
-	if (size->buckets_max == 0)
+	if (!sizing_is_in_kernel(size))
 		return keymap_create(size->buckets, config->secret, error);
 	return keymap_create_growing(size->buckets, size->buckets_total, config->grows_on_huge_pages, config->secret,
 	    error);

@@ -9,10 +9,14 @@
 enum {
 	SPARE_PERCENT = 25,       /* more items than expected, for a table that follows from the budget */
 	FIRST_BUCKETS_MIN = 512,
+	FIRST_BUCKETS_MAX = 1 << 20, /* keys fall on all pages of a level, so a large one would be resident at once */
 	FIRST_BUDGET_PART = 128,  /* a growing table starts with at most this fraction of the budget */
 	BUDGET_PER_BUCKET = 200,  /* its largest level has room for a budget that is full of the smallest items */
 	TOTAL_PER_LARGEST = 5,    /* each level is at least 5/4 of the one before */
 };
+
+_Static_assert((uint64_t)KEYMAP_BUCKETS_MAX * TOTAL_PER_LARGEST * KEYMAP_BUCKET_POSITIONS + STORE_STEP_KEYS <
+    1ull << KEYMAP_POSITION_BITS, "all levels have positions");
 
 /* An empty shard only stages flushes and barriers. Pages that it does not touch cost nothing. */
 enum { EMPTY_BUDGET_BYTES = 8 << 20, EMPTY_STAGED_MAX = 4096 };
@@ -48,24 +52,32 @@ expected_item_bytes(const struct store_config *config)
 }
 
 static uint32_t
+at_most_buckets(const struct store_config *config, uint64_t buckets)
+{
+	const uint32_t most = config->one_writer ? KEYMAP_BUCKETS_MAX : KEYMAP_PART_BUCKETS_MAX;
+
+	return buckets < most ? (uint32_t)buckets : most;
+}
+
+static uint32_t
 expected_buckets(const struct store_config *config)
 {
 	uint64_t items = config->items_max, writers = sizing_writers(config);
 
 	if (items == 0)
 		items = config->memory_bytes / expected_item_bytes(config) * (100 + SPARE_PERCENT) / 100;
-	return keymap_buckets((items + writers - 1) / writers * 100 / SIZING_LOAD_PERCENT);
+	return at_most_buckets(config, keymap_buckets((items + writers - 1) / writers * 100 / SIZING_LOAD_PERCENT));
 }
 
-uint32_t
+uint64_t
 sizing_expected_positions(const struct store_config *config)
 {
-	return expected_buckets(config) * KEYMAP_BUCKET_POSITIONS;
+	return (uint64_t)expected_buckets(config) * KEYMAP_BUCKET_POSITIONS;
 }
 
 /* Further room beyond the limit of a fixed table, for a replica that may not evict. A large table has enough. */
 static uint32_t
-spare_keys(const struct store_config *config, uint32_t unused)
+spare_keys(const struct store_config *config, uint64_t unused)
 {
 	return config->eviction != EVICTION_ALL && config->staged_max > 0 && unused < 2 * PROTECTION_SPARE_KEYS ?
 	    PROTECTION_SPARE_KEYS : 0;
@@ -108,7 +120,7 @@ size_rte_hash_for_pages(const struct store_config *config)
 	size = size_rte_hash(&of_pages);
 	CHECK(size.bytes >= for_keys.bytes && size.items_limit >= for_keys.items_limit);
 	size.uncharged.bytes += size.bytes - for_keys.bytes;
-	size.uncharged.positions = size.positions - (for_keys.positions - for_keys.uncharged.positions);
+	size.uncharged.positions = (uint32_t)(size.positions - (for_keys.positions - for_keys.uncharged.positions));
 	size.uncharged.items = size.items_limit - for_keys.items_limit;
 	size.bytes = for_keys.bytes;
 	return size;
@@ -117,7 +129,7 @@ size_rte_hash_for_pages(const struct store_config *config)
 static struct sizing
 size_compact(uint32_t buckets)
 {
-	uint32_t positions = buckets * KEYMAP_BUCKET_POSITIONS;
+	uint64_t positions = (uint64_t)buckets * KEYMAP_BUCKET_POSITIONS;
 
 	return (struct sizing){ .buckets = buckets, .buckets_total = buckets, .positions = positions,
 		.positions_max = positions, .positions_total = positions,
@@ -125,40 +137,37 @@ size_compact(uint32_t buckets)
 		.bytes = (uint64_t)buckets * KEYMAP_BUCKET_BYTES };
 }
 
-static uint32_t
-at_most_buckets(uint64_t buckets)
-{
-	return buckets < KEYMAP_BUCKETS_MAX ? (uint32_t)buckets : KEYMAP_BUCKETS_MAX;
-}
-
 static struct sizing
 size_fixed(const struct store_config *config)
 {
 	const uint32_t buckets = expected_buckets(config);
 	const struct sizing for_keys = size_compact(buckets);
-	const uint32_t spare = spare_keys(config, buckets * KEYMAP_WAYS - for_keys.items_limit);
+	const uint32_t spare = spare_keys(config, (uint64_t)buckets * KEYMAP_WAYS - for_keys.items_limit);
 	struct sizing size =
 	    size_compact(spare == 0 ? buckets : keymap_buckets((uint64_t)buckets * KEYMAP_WAYS + spare));
 
 	size.uncharged.bytes = size.bytes - for_keys.bytes;
-	size.uncharged.positions = size.positions - for_keys.positions;
+	size.uncharged.positions = (uint32_t)(size.positions - for_keys.positions);
 	size.bytes = for_keys.bytes;
 	size.items_limit = for_keys.items_limit;
 	return size;
 }
 
 static struct sizing
-size_growing(uint64_t budget_bytes, uint32_t expected)
+size_growing(const struct store_config *config)
 {
-	const uint64_t usual = budget_bytes / FIRST_BUDGET_PART / KEYMAP_BUCKET_BYTES;
-	const uint64_t first = usual < expected ? usual : expected;
-	struct sizing size = size_compact(keymap_buckets((first > FIRST_BUCKETS_MIN ? first : FIRST_BUCKETS_MIN) *
-	    KEYMAP_WAYS));
+	const uint64_t budget_bytes = config->memory_bytes / sizing_writers(config);
+	uint64_t first = budget_bytes / FIRST_BUDGET_PART / KEYMAP_BUCKET_BYTES, total;
+	struct sizing size;
 
-	size.buckets_max = at_most_buckets(budget_bytes / BUDGET_PER_BUCKET + size.buckets);
-	size.buckets_total = at_most_buckets((uint64_t)size.buckets_max * TOTAL_PER_LARGEST);
-	size.positions_max = size.buckets_max * KEYMAP_BUCKET_POSITIONS;
-	size.positions_total = size.buckets_total * KEYMAP_BUCKET_POSITIONS;
+	first = first < expected_buckets(config) ? first : expected_buckets(config);
+	first = first < FIRST_BUCKETS_MIN ? FIRST_BUCKETS_MIN : first > FIRST_BUCKETS_MAX ? FIRST_BUCKETS_MAX : first;
+	size = size_compact(keymap_buckets(first * KEYMAP_WAYS));
+	size.buckets_max = at_most_buckets(config, budget_bytes / BUDGET_PER_BUCKET + size.buckets);
+	total = (uint64_t)size.buckets_max * TOTAL_PER_LARGEST;
+	size.buckets_total = config->one_writer ? (uint32_t)total : at_most_buckets(config, total);
+	size.positions_max = (uint64_t)size.buckets_max * KEYMAP_BUCKET_POSITIONS;
+	size.positions_total = (uint64_t)size.buckets_total * KEYMAP_BUCKET_POSITIONS;
 	return size;
 }
 
@@ -168,9 +177,16 @@ sizing_of(const struct store_config *config)
 	if (config->table)
 		return store_has_page_room(config) ? size_rte_hash_for_pages(config) : size_rte_hash(config);
 	/* Every level uses up positions. A table that is expected to need most of them starts at its full size. */
-	if (config->grows && config->items_max == 0 && expected_buckets(config) <= KEYMAP_BUCKETS_MAX / 2)
-		return size_growing(config->memory_bytes / sizing_writers(config), expected_buckets(config));
+	if (config->grows && config->items_max == 0 &&
+	    (config->one_writer || expected_buckets(config) <= KEYMAP_PART_BUCKETS_MAX / 2))
+		return size_growing(config);
 	return size_fixed(config);
+}
+
+bool
+sizing_is_in_kernel(const struct sizing *size)
+{
+	return size->buckets_max > 0 || size->buckets > KEYMAP_PART_BUCKETS_MAX;
 }
 
 enum status
@@ -193,5 +209,11 @@ store_table_bytes(const struct store_config *config)
 {
 	struct sizing size = sizing_of(config);
 
-	return size.buckets_max > 0 ? 0 : sizing_writers(config) * (size.bytes + size.uncharged.bytes);
+	return sizing_is_in_kernel(&size) ? 0 : sizing_writers(config) * (size.bytes + size.uncharged.bytes);
+}
+
+bool
+store_lacks_entries(const struct store_config *config)
+{
+	return config->table && size_rte_hash(config).entries >= TABLE_ENTRIES_MAX;
 }

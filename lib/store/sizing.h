@@ -19,9 +19,9 @@ struct sizing {
 	uint32_t buckets;         /* of a compact table at the start */
 	uint32_t buckets_max;     /* of its largest level; 0: it does not grow */
 	uint32_t buckets_total;   /* of all its levels together */
-	uint32_t positions;       /* at the start */
-	uint32_t positions_max;   /* of the largest level */
-	uint32_t positions_total; /* of all levels together */
+	uint64_t positions;       /* at the start */
+	uint64_t positions_max;   /* of the largest level */
+	uint64_t positions_total; /* of all levels together */
 	uint32_t items_limit;     /* at the start */
 	uint64_t bytes;           /* at the start, within the budget */
 	/*
@@ -39,9 +39,11 @@ uint32_t sizing_writers(const struct store_config *config);
 /* The configuration of a shard that has no slots. Its memory is not part of the budget. */
 struct store_config sizing_empty_shard(const struct store_config *config);
 struct sizing sizing_of(const struct store_config *config);
+/* Whether a compact table is in the kernel's memory. DPDK's cannot grow, and has no pieces for the largest tables. */
+bool sizing_is_in_kernel(const struct sizing *size);
 /* How many items fill a compact table to a percentage. */
 uint32_t sizing_items(uint32_t buckets, uint32_t percent);
 /* The positions of a compact table that does not grow. */
-uint32_t sizing_expected_positions(const struct store_config *config);
+uint64_t sizing_expected_positions(const struct store_config *config);
 
 #endif

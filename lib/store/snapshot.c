@@ -75,7 +75,7 @@ snapshot_page(const struct shard *shard, const struct snapshot *snapshot, uint32
 	uint8_t room[PAGE_KEY_LEN];
 	const struct view key = page_key(room, &snapshot->name, number);
 	const struct item *item;
-	uint32_t position;
+	uint64_t position;
 
 	if (kept)
 		return view_of(kept->bytes, kept->len);

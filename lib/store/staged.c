@@ -44,7 +44,7 @@ newest_of_key(const struct staged *staged, uint64_t digest, struct view key)
 
 /* The number of the newest write of the key at a position, in its chain from number `at` down; or 0. */
 static inline uint64_t
-newest_from(const struct staged *staged, uint32_t position, uint64_t at)
+newest_from(const struct staged *staged, uint64_t position, uint64_t at)
 {
 	const struct staged_write *write;
 
@@ -57,7 +57,7 @@ newest_from(const struct staged *staged, uint32_t position, uint64_t at)
 }
 
 static struct staged_write *
-newest_at(const struct staged *staged, uint32_t position)
+newest_at(const struct staged *staged, uint64_t position)
 {
 	const uint64_t number = newest_from(staged, position, *staged_position_head(staged, position));
 
@@ -76,13 +76,13 @@ staged_replaced(const struct shard *shard, const struct staged_write *last)
 }
 
 bool
-staged_has(const struct staged *staged, uint32_t position)
+staged_has(const struct staged *staged, uint64_t position)
 {
 	return newest_at(staged, position) != NULL;
 }
 
 uint64_t
-staged_digest_at(const struct staged *staged, uint32_t position)
+staged_digest_at(const struct staged *staged, uint64_t position)
 {
 	const struct staged_write *write = newest_at(staged, position);
 
@@ -91,7 +91,7 @@ staged_digest_at(const struct staged *staged, uint32_t position)
 }
 
 void
-staged_move(struct staged *staged, uint32_t from, uint32_t to)
+staged_move(struct staged *staged, uint64_t from, uint64_t to)
 {
 	uint64_t *link = staged_position_head(staged, from), *target = staged_position_head(staged, to);
 	bool same_chain = link == target;
@@ -117,7 +117,7 @@ staged_move(struct staged *staged, uint32_t from, uint32_t to)
 }
 
 struct item *
-staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position)
+staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint64_t *position)
 {
 	const struct staged_write *write = newest_of_key(shard->staging, digest, key);
 
@@ -128,7 +128,7 @@ staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint3
 }
 
 struct item *
-staged_newest(const struct staged *staged, uint32_t position, struct item *item)
+staged_newest(const struct staged *staged, uint64_t position, struct item *item)
 {
 	const struct staged_write *write = newest_at(staged, position);
 
@@ -183,7 +183,7 @@ staged_is_nearly_full(const struct shard *shard)
 }
 
 bool
-staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint32_t *position)
+staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint64_t *position)
 {
 	const struct staged_write *removal = newest_of_key(shard->staging, digest, item_key(item));
 
@@ -272,7 +272,7 @@ supersede_write(struct shard *shard, bool is_of_collection)
 }
 
 bool
-staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, uint8_t keeps)
+staged_change(struct shard *shard, uint64_t position, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	const bool may_patch = staged_may_patch(item), is_of_collection = may_patch || item_is_head(item);
 
@@ -289,7 +289,7 @@ staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_
 }
 
 void
-staged_take_back(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
+staged_take_back(struct shard *shard, uint64_t position, struct item *item, uint64_t digest)
 {
 	struct staged_write *write = newest_at(shard->staging, position);
 
@@ -303,7 +303,7 @@ staged_take_back(struct shard *shard, uint32_t position, struct item *item, uint
 }
 
 void
-staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
+staged_remove(struct shard *shard, uint64_t position, struct item *item, uint64_t digest)
 {
 	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest,
 	    .version = shard_last_version(shard), .position = position, .author = shard->author, .kind = CHANGE_DELETE,
@@ -316,7 +316,7 @@ staged_forget(struct shard *shard, uint64_t digest, struct view key)
 	struct staged *staged = shard->staging;
 	const struct staged_write *newest = newest_of_key(staged, digest, key);
 	struct item *shown, *last = NULL;
-	uint32_t position;
+	uint64_t position;
 
 	if (!newest)
 		return false;
@@ -379,7 +379,8 @@ publish_write(struct shard *shard, const struct staged_write *write)
 static void
 prefetch_commits(const struct shard *shard, uint64_t last)
 {
-	uint32_t positions[COMMIT_BATCH], n = 0;
+	uint64_t positions[COMMIT_BATCH];
+	uint32_t n = 0;
 
 	for (uint64_t at = shard->staging->gone + 1; at <= last; at++) {
 		const struct staged_write *write = staged_write_at(shard->staging, at);
@@ -561,7 +562,7 @@ staged_remove_name(struct shard *shard, struct item *name, uint64_t digest)
 void
 staged_repeat(struct shard *shard, struct item *item, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 
 	CHECK(staged_find(shard, digest, item_key(item), &position) == item);
 	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version,
@@ -586,7 +587,7 @@ shard_remove_absent(struct shard *shard, struct view key, uint64_t digest)
 const struct item *
 shard_now(const struct shard *shard, const struct now *now, struct view key, uint64_t digest)
 {
-	uint32_t position;
+	uint64_t position;
 	const struct item *item = staged_find(shard, digest, key, &position);
 
 	return item && !shard_gone(shard, item, now->wall_ms) ? item : NULL;

@@ -51,7 +51,7 @@ struct staged_write {
 	uint64_t older_by_position; /* the previous write with the same low bits of the position */
 	uint64_t version;
 	uint64_t author;            /* shard_set_author() */
-	uint32_t position;          /* in the table */
+	uint64_t position;          /* in the table */
 	uint16_t slot;
 	uint8_t kind;               /* enum change_kind */
 	uint8_t keeps;              /* enum item_state: the bits that a new item inherits from the one it replaces */
@@ -102,7 +102,7 @@ void staged_destroy(struct staged *staged);
 uint64_t staged_bytes(const struct staged *staged);
 
 /* Whether a write of the key at this position is staged. */
-bool staged_has(const struct staged *staged, uint32_t position);
+bool staged_has(const struct staged *staged, uint64_t position);
 /* The item that an uncommitted write has replaced. NULL: the key had none. */
 const struct item *staged_replaced(const struct shard *shard, const struct staged_write *last);
 /* The number of the write that has stored this page, if the page is its key's newest item; or 0. */
@@ -114,13 +114,13 @@ bool staged_join_run(struct staged *staged, uint64_t number);
 /* No later write replaces an earlier one as a part of its run. */
 void staged_end_run(struct staged *staged);
 /* The digest of the key at a position that holds `keymap_nothing`. */
-uint64_t staged_digest_at(const struct staged *staged, uint32_t position);
+uint64_t staged_digest_at(const struct staged *staged, uint64_t position);
 /* A key has moved to another position of the table. Its staged writes, if it has any, follow. */
-void staged_move(struct staged *staged, uint32_t from, uint32_t to);
+void staged_move(struct staged *staged, uint64_t from, uint64_t to);
 /* Whether the ring is so full that new writes should wait. */
 bool staged_is_nearly_full(const struct shard *shard);
 /* Stages the removal of a key that the owner sees. The caller has checked that there is room. */
-void staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest);
+void staged_remove(struct shard *shard, uint64_t position, struct item *item, uint64_t digest);
 /* These two stage a write for replicas only: of an item in no table, which the commit frees; of the present item. */
 void staged_pass_on(struct shard *shard, struct item *item, uint64_t digest, enum change_kind kind);
 void staged_repeat(struct shard *shard, struct item *item, uint64_t digest);
@@ -149,11 +149,11 @@ uint64_t staged_submitted(const struct staged *staged);
 void staged_read_change(const struct staged *staged, uint64_t number, struct store_change *change);
 
 /* The slow paths of the inline functions below, used while staging is on. */
-struct item *staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position);
-struct item *staged_newest(const struct staged *staged, uint32_t position, struct item *item);
-bool staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint32_t *position) MUST_USE;
-bool staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, uint8_t keeps) MUST_USE;
-void staged_take_back(struct shard *shard, uint32_t position, struct item *item, uint64_t digest);
+struct item *staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint64_t *position);
+struct item *staged_newest(const struct staged *staged, uint64_t position, struct item *item);
+bool staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint64_t *position) MUST_USE;
+bool staged_change(struct shard *shard, uint64_t position, struct item *item, uint64_t digest, uint8_t keeps) MUST_USE;
+void staged_take_back(struct shard *shard, uint64_t position, struct item *item, uint64_t digest);
 
 /*
  * The table as the owner sees it. While staging is off, these are keymap.h's functions behind a branch that is always
@@ -161,14 +161,14 @@ void staged_take_back(struct shard *shard, uint32_t position, struct item *item,
  */
 
 static inline struct item *
-staged_find(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position)
+staged_find(const struct shard *shard, uint64_t digest, struct view key, uint64_t *position)
 {
 	return __builtin_expect(!shard->staging, 1) ? keymap_find(shard->map, digest, key, position) :
 	    staged_lookup(shard, digest, key, position);
 }
 
 static inline struct item *
-staged_at(const struct shard *shard, uint32_t position)
+staged_at(const struct shard *shard, uint64_t position)
 {
 	struct item *item = keymap_at(shard->map, position);
 
@@ -180,7 +180,7 @@ uint64_t staged_last(const struct staged *staged, uint64_t digest);
 
 /* Adds a key that the owner does not see; false: no room. */
 static inline bool
-staged_put(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint32_t *position)
+staged_put(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint64_t *position)
 {
 	if (__builtin_expect(shard->staging != NULL, 0))
 		return staged_add(shard, item, digest, keeps, position);
@@ -192,7 +192,7 @@ staged_put(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 
 /* Replaces the item that the owner sees, and retires the old one. Returns false if there is no room. */
 static inline bool
-staged_replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest,
+staged_replace(struct shard *shard, uint64_t position, struct item *old, struct item *item, uint64_t digest,
     uint8_t keeps)
 {
 	if (__builtin_expect(shard->staging != NULL, 0))
@@ -208,7 +208,7 @@ staged_replace(struct shard *shard, uint32_t position, struct item *old, struct 
  * be a client's write (`by_author`).
  */
 static inline void
-staged_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, bool by_author)
+staged_unlink(struct shard *shard, uint64_t position, struct item *item, uint64_t digest, bool by_author)
 {
 	if (__builtin_expect(shard->staging != NULL, 0)) {
 		staged_take_back(shard, position, item, digest);

@@ -51,7 +51,7 @@ staged_key_head(const struct staged *staged, uint64_t digest)
 }
 
 static inline uint64_t *
-staged_position_head(const struct staged *staged, uint32_t position)
+staged_position_head(const struct staged *staged, uint64_t position)
 {
 	return &staged->heads.by_position[position & staged->heads.position_mask];
 }

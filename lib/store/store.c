@@ -203,7 +203,7 @@ check_items(const struct shard *shard, const struct now *now, const struct looku
 	for (uint32_t i = 0; i < group->count; i++) {
 		uint32_t at = group->index[i];
 		const struct item *item = group->items[i];
-		uint32_t position;
+		uint64_t position;
 
 		items[at] = NULL;
 		if (item && __builtin_expect(!item_has_key(item, lookups[at].key), 0))

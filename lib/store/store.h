@@ -84,6 +84,8 @@ struct group_progress *store_progress(struct store *store);
 
 /* Bytes of DPDK memory that store_create needs for its tables, to size EAL's with. */
 uint64_t store_table_bytes(const struct store_config *config);
+/* Whether its tables are rte_hashes, which cannot be as large as the configuration asks for. */
+bool store_lacks_entries(const struct store_config *config);
 /* Whether the pages of collections make the tables larger than expected_item_size does. */
 bool store_has_page_room(const struct store_config *config);
 
@@ -363,7 +365,7 @@ void shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, u
 /* Owner. Later versions of this shard are above this one. */
 void shard_follow(struct shard *shard, uint64_t version) ON_WORKER;
 /* Owner. Removes all items of some slots, a part a call as in the walks below; returns how many. */
-uint32_t shard_clear(struct shard *shard, const struct slot_set *slots, uint32_t *position, uint32_t *steps) ON_WORKER;
+uint32_t shard_clear(struct shard *shard, const struct slot_set *slots, uint64_t *position, uint32_t *steps) ON_WORKER;
 
 /*
  * Flushes of one database, and all flushes when nodes hold copies. store_flush() is not for the latter: it hides what
@@ -412,18 +414,18 @@ void store_flush_as_whole(struct store *store, const struct now *now, uint8_t sc
  * the time. *position is where to go on, 0 at first, shard_positions() at the end; at most
  * *steps items are looked at, and *steps is what is left of them. Positions without an item cost nothing.
  */
-uint32_t shard_positions(const struct shard *shard);
+uint64_t shard_positions(const struct shard *shard);
 /*
  * Owner. While the table grows, keys move to higher positions and shard_positions() rises, so a walk may see a key
  * twice. This postpones such moves for some seconds, unless the table is about to be full.
  */
 void shard_hold_positions(struct shard *shard, const struct now *now) ON_WORKER;
 /* Owner. The keys of all lower positions have moved. This rises with every move. */
-uint32_t shard_moved_below(const struct shard *shard) ON_WORKER;
+uint64_t shard_moved_below(const struct shard *shard) ON_WORKER;
 /* Owner. Maps a random number to a position that may hold an item. */
-uint32_t shard_random_position(const struct shard *shard, uint64_t random) ON_WORKER;
+uint64_t shard_random_position(const struct shard *shard, uint64_t random) ON_WORKER;
 /* Owner. The first position from here on that holds an item not flushed, if only one that has expired; shard_positions(): there is none. */
-uint32_t shard_walk_from(const struct shard *shard, uint32_t position) ON_WORKER;
+uint64_t shard_walk_from(const struct shard *shard, uint64_t position) ON_WORKER;
 /* Owner. The keys of a database. Those that have expired count until they are taken back. */
 uint64_t shard_live(struct shard *shard, uint8_t database) ON_WORKER;
 /* ... and of these the ones whose keys are in a slot. */
@@ -431,9 +433,9 @@ uint32_t shard_live_in(struct shard *shard, uint8_t database, uint16_t slot) ON_
 /* Owner. A walk finds at most this many items of a scope. */
 uint64_t shard_held(const struct shard *shard, uint8_t scope) ON_WORKER;
 /* The next live item, or NULL when steps or positions are used up. */
-const struct item *shard_walk(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps) ON_WORKER;
+const struct item *shard_walk(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps) ON_WORKER;
 /* Takes back what has expired, was flushed or fenced; returns how many items. */
-uint32_t shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps) ON_WORKER;
+uint32_t shard_expire(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps) ON_WORKER;
 /* Owner. Evicts up to count (at most SHARD_EVICT_MAX) items by the store's own rule; returns how many. */
 uint32_t shard_evict(struct shard *shard, const struct now *now, uint32_t count) ON_WORKER;
 

@@ -6,14 +6,14 @@
 #include "store/staged.h"
 #include "store/write_set.h"
 
-uint32_t
+uint64_t
 shard_positions(const struct shard *shard)
 {
 	return shard->entries + (shard->write_set ? write_set_count(shard->write_set) : 0);
 }
 
-uint32_t
-shard_walk_from(const struct shard *shard, uint32_t position)
+uint64_t
+shard_walk_from(const struct shard *shard, uint64_t position)
 {
 	return shard->write_set && position >= shard->entries ? position : taken_next(&shard->shown, position);
 }
@@ -21,9 +21,10 @@ shard_walk_from(const struct shard *shard, uint32_t position)
 enum { PREFETCH_STEPS = 16 };
 
 static ON_WORKER void
-prefetch_from(const struct shard *shard, const struct taken *taken, uint32_t position)
+prefetch_from(const struct shard *shard, const struct taken *taken, uint64_t position)
 {
-	uint32_t positions[PREFETCH_STEPS], n = 0;
+	uint64_t positions[PREFETCH_STEPS];
+	uint32_t n = 0;
 
 	do
 		positions[n++] = position;
@@ -33,7 +34,7 @@ prefetch_from(const struct shard *shard, const struct taken *taken, uint32_t pos
 
 /* The next item of a walk, and its position; *position moves behind it. NULL: steps are used up, or the walk is at its end. */
 static ON_WORKER struct item *
-next_item(const struct shard *shard, const struct taken *taken, uint32_t *position, uint32_t *steps)
+next_item(const struct shard *shard, const struct taken *taken, uint64_t *position, uint32_t *steps)
 {
 	while (*steps > 0 && (*position = taken_next(taken, *position)) < shard->entries) {
 		struct item *item;
@@ -49,7 +50,7 @@ next_item(const struct shard *shard, const struct taken *taken, uint32_t *positi
 }
 
 static ON_WORKER const struct item *
-walk_with_write_set(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
+walk_with_write_set(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps)
 {
 	while (*steps > 0 && *position < shard_positions(shard)) {
 		struct item *item;
@@ -58,7 +59,7 @@ walk_with_write_set(struct shard *shard, const struct now *now, uint32_t *positi
 			item = next_item(shard, &shard->shown, position, steps);
 			item = item ? write_set_newest(shard->write_set, item) : NULL;
 		} else {
-			item = write_set_added(shard->write_set, (*position)++ - shard->entries);
+			item = write_set_added(shard->write_set, (uint32_t)((*position)++ - shard->entries));
 			--*steps;
 		}
 		if (item && !shard_gone(shard, item, now->wall_ms))
@@ -68,7 +69,7 @@ walk_with_write_set(struct shard *shard, const struct now *now, uint32_t *positi
 }
 
 const struct item *
-shard_walk(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
+shard_walk(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps)
 {
 	struct item *item;
 
@@ -82,7 +83,7 @@ shard_walk(struct shard *shard, const struct now *now, uint32_t *position, uint3
 }
 
 const struct item *
-shard_walk_unreported(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
+shard_walk_unreported(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps)
 {
 	struct item *item;
 
@@ -106,7 +107,7 @@ shard_evict(struct shard *shard, const struct now *now, uint32_t count)
 }
 
 uint32_t
-shard_clear(struct shard *shard, const struct slot_set *slots, uint32_t *position, uint32_t *steps)
+shard_clear(struct shard *shard, const struct slot_set *slots, uint64_t *position, uint32_t *steps)
 {
 	uint32_t removed = 0;
 	struct item *item;
@@ -125,7 +126,7 @@ enum { GLANCES_PER_STEP = 64 };
 
 /* Moves on to an item that may have to go by `wall_ms`; each position on the way is a glance. */
 static ON_WORKER void
-pass_over(const struct shard *shard, uint64_t wall_ms, uint32_t *position, uint32_t *steps)
+pass_over(const struct shard *shard, uint64_t wall_ms, uint64_t *position, uint32_t *steps)
 {
 	for (uint64_t glances = (uint64_t)*steps * GLANCES_PER_STEP; glances > 0; glances--) {
 		*position = taken_next(&shard->taken, *position);
@@ -139,7 +140,7 @@ pass_over(const struct shard *shard, uint64_t wall_ms, uint32_t *position, uint3
 }
 
 uint32_t
-shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
+shard_expire(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps)
 {
 	bool swept = evict_has_swept(shard);
 	uint32_t taken = 0;
@@ -159,7 +160,7 @@ shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uin
 }
 
 const struct item *
-shard_walk_expiring(struct shard *shard, const struct now *now, uint64_t within_ms, uint32_t *position, uint32_t *steps)
+shard_walk_expiring(struct shard *shard, const struct now *now, uint64_t within_ms, uint64_t *position, uint32_t *steps)
 {
 	const uint64_t until_ms = now->wall_ms + (within_ms < UINT32_MAX ? within_ms : UINT32_MAX);
 	const struct item *item;

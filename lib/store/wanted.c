@@ -15,7 +15,7 @@ wanted_heat_of(const struct shard *shard, struct view page)
 	const struct tree_name name = page_key_tree(page);
 	const struct tree_record *record = shard->eviction == EVICTION_ALL ? trees_find(&shard->trees, &name) : NULL;
 	const struct item *head;
-	uint32_t position;
+	uint64_t position;
 
 	if (!record || record->heads == 0)
 		return 0;

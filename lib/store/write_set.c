@@ -406,7 +406,7 @@ write_set_newest(const struct write_set *set, struct item *item)
 static bool
 is_listed(const struct write_set *set, const struct entry *entry)
 {
-	uint32_t position;
+	uint64_t position;
 
 	return staged_find(set->shard, entry->digest, item_key(entry->item), &position) &&
 	    taken_next(&set->shard->shown, position) == position;
@@ -427,7 +427,7 @@ write_set_written(const struct write_set *set, const struct now *now, uint32_t i
 	const struct entry *entry = &set->entries[index];
 	struct written_key written = { item_key(entry->item), NULL, NULL };
 	const struct item *old;
-	uint32_t position;
+	uint64_t position;
 
 	CHECK(index < set->count);
 	if (item_is_page(entry->item))
@@ -448,7 +448,7 @@ write_set_growth(const struct write_set *set, uint8_t database)
 
 	for (const struct entry *entry = set->entries; entry < set->entries + set->count; entry++) {
 		const struct item *old;
-		uint32_t position;
+		uint64_t position;
 
 		if (key_database(item_key(entry->item)) != database || item_is_page(entry->item))
 			continue;

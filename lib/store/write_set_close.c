@@ -48,7 +48,7 @@ weigh_entries(struct write_set *set, const struct now *now, uint32_t end)
 {
 	struct weight *weight = &set->weight;
 	const struct shard *shard = set->shard;
-	uint32_t position;
+	uint64_t position;
 
 	if (weight->count == 0)
 		*weight = (struct weight){ 0 };
@@ -213,7 +213,7 @@ write_set_prepare(struct write_set *set, const struct now *now)
 static ON_WORKER void
 commit_removal(struct shard *shard, const struct entry *entry)
 {
-	uint32_t position;
+	uint64_t position;
 	struct item *present = staged_find(shard, entry->digest, item_key(entry->item), &position);
 
 	CHECK(present || entry->is_private);
@@ -231,7 +231,7 @@ commit_store(struct write_set *set, const struct now *now, const struct entry *e
 	struct shard *shard = set->shard;
 	const uint8_t heat = set->heat != 0 && !item_is_page(entry->item) ? set->heat : 0;
 	const struct item *old;
-	uint32_t position;
+	uint64_t position;
 
 	if (shard->trees.snapshots && (old = staged_find(shard, entry->digest, item_key(entry->item), &position)))
 		snapshots_keep(shard, old);

@@ -369,7 +369,8 @@ a_fence_holds_for_owners_and_walks_as_well(void **state)
 	struct shard *shard = store_shard(store, 0);
 	struct slot_set slots = slots_of("b");
 	struct now now = at_ms(0);
-	uint32_t position = 0, steps = UINT32_MAX;
+	uint64_t position = 0;
+	uint32_t steps = UINT32_MAX;
 	const struct item *item;
 
 	(void)state;
@@ -649,7 +650,7 @@ memory_returns_to_its_baseline_after_everything_is_deleted(void **state)
 
 /* Goes through shard 1 and counts how often each key "k<n>5" is told. */
 static void
-walk_on(struct store *store, struct now now, uint32_t *position, uint32_t steps, uint8_t *told)
+walk_on(struct store *store, struct now now, uint64_t *position, uint32_t steps, uint8_t *told)
 {
 	struct shard *shard = store_shard(store, 1);
 	const struct item *item;
@@ -670,7 +671,8 @@ a_walk_tells_every_key_that_is_there_all_the_time(void **state)
 	struct shard *shard = store_shard(store, 1);
 	struct now now = at_ms(0);
 	uint8_t told[KEYS] = { 0 };
-	uint32_t position = 0, rounds = 0;
+	uint64_t position = 0;
+	uint32_t rounds = 0;
 	char key[16];
 
 	(void)state;
@@ -707,7 +709,8 @@ a_walk_is_bounded_and_leaves_the_dead_out(void **state)
 	struct store *store = new_store(small_config);
 	struct shard *shard = store_shard(store, 1);
 	struct now now = at_ms(0), later = at_ms(2000);
-	uint32_t position = 0, steps = 7, all;
+	uint64_t position = 0;
+	uint32_t steps = 7, all;
 
 	(void)state;
 	assert_int_equal(set(store, now, "short-5", view_text("v"), now.wall_ms + 1000), STORE_OK);
@@ -738,7 +741,8 @@ a_walk_costs_what_is_there_not_what_was(void **state)
 	struct store *store = new_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
 	struct now now = at_ms(0);
-	uint32_t position = 0, steps = 3, count = 0;
+	uint64_t position = 0;
+	uint32_t steps = 3, count = 0;
 
 	(void)state;
 	fill(store, now, "k", 12000, 1, 0);
@@ -782,7 +786,8 @@ taking_expired_items_back_costs_what_has_expired(void **state)
 	struct store *store = new_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
 	struct now now = at_ms(0), later = at_ms(1500);
-	uint32_t position = 0, steps = 200;
+	uint64_t position = 0;
+	uint32_t steps = 200;
 
 	(void)state;
 	fill(store, now, "never", 5000, 1, 0);
@@ -833,7 +838,8 @@ the_keys_of_a_slot_are_counted(void **state)
 		if (i % 100 == 0)
 			settle(store, now);
 		if (i % 500 == 0 || i % 7000 == 6999) {
-			uint32_t position = 0, steps = UINT32_MAX, count = 0;
+			uint64_t position = 0;
+			uint32_t steps = UINT32_MAX, count = 0;
 			const struct item *item;
 
 			while ((item = shard_walk(shard, &now, &position, &steps)))

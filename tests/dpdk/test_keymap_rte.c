@@ -22,7 +22,7 @@ struct key {
 	_Alignas(16) uint8_t memory[2][64]; /* of two items, which replace each other */
 	uint64_t digest;
 	const struct item *stored; /* NULL: the key is not in the table */
-	uint32_t position;
+	uint64_t position;
 };
 
 /* How the digests of the keys are related. */
@@ -56,7 +56,7 @@ make_keys(struct key keys[KEYS], enum kinship kinship)
 static void
 check_key(const struct keymap *map, struct key *key)
 {
-	uint32_t position = UINT32_MAX;
+	uint64_t position = UINT32_MAX;
 
 	assert_ptr_equal(keymap_find(map, key->digest, item_key(item_of(key, 0)), &position), key->stored);
 	if (!key->stored)

@@ -193,7 +193,7 @@ a_scan_finds_keys_that_move_behind_its_cursor(void **state)
 	uint64_t cursor = scan(0, KEYS - 10);
 
 	(void)state;
-	assert_int_equal(walk_of_cursor(cursor).member, 2);
+	assert_int_equal(walk_of_cursor(cursor, false).member, 2);
 	publish(3, 2);
 	store_keys();
 	assert_int_equal(scan(cursor, KEYS + 1), 0);

@@ -14,36 +14,36 @@ new_pool(uint64_t records, uint32_t words, uint32_t chains)
 	struct chain_pool pool;
 	struct error error;
 
-	assert_int_equal(chain_pool_init(&pool, records, words, chains, &error), STATUS_OK);
+	assert_int_equal(chain_pool_init(&pool, records, words, chains, 1, &error), STATUS_OK);
 	return pool;
 }
 
 static void
 records_come_out_in_order_and_chunks_go_back(void **state)
 {
-	struct chain_pool pool = new_pool(1000, 4, 1);
+	struct chain_pool pool = new_pool(1000, 2, 1);
 	struct chain chain;
 
 	(void)state;
-	chain_init(&chain, 4);
+	chain_init(&pool, &chain);
 	assert_null(chain_peek(&pool, &chain));
 	for (uint32_t round = 0; round < 3; round++) {
 		for (uint32_t i = 0; i < 1000; i++) {
-			uint32_t record[4] = { i, i + 1, i + 2, round };
+			uint32_t record[2] = { i, round };
 
-			assert_true(chain_push(&pool, &chain, record));
+			assert_true(chain_push(&pool, &chain, 0, record));
 		}
 		for (uint32_t i = 0; i < 1000; i++) {
 			const uint32_t *record = chain_peek(&pool, &chain);
 
-			assert_true(record[0] == i && record[2] == i + 2 && record[3] == round);
+			assert_true(record[0] == i && record[1] == round);
 			chain_drop(&pool, &chain);
 		}
 		assert_int_equal(chain.count, 0);
 		assert_int_equal(pool.used, 0);
 	}
-	/* A thousand records of 4 words need 67 chunks, whatever the rounds. */
-	assert_int_equal(chain_pool_bytes(&pool), 67 * CHAIN_CHUNK_BYTES);
+	/* A thousand records of 2 words need 34 chunks, whatever the rounds. */
+	assert_int_equal(chain_pool_bytes(&pool), 34 * CHAIN_CHUNK_BYTES);
 	chain_pool_deinit(&pool);
 }
 
@@ -55,12 +55,12 @@ a_pool_without_chunks_says_so(void **state)
 	uint32_t record = 7, pushed = 0;
 
 	(void)state;
-	chain_init(&chain, 1);
-	while (chain_push(&pool, &chain, &record))
+	chain_init(&pool, &chain);
+	while (chain_push(&pool, &chain, 0, &record))
 		pushed++;
 	assert_int_equal(pushed, pool.chunk_count * CHAIN_CHUNK_WORDS);
 	chain_drop(&pool, &chain);
-	assert_false(chain_push(&pool, &chain, &record)); /* the first chunk still holds records */
+	assert_false(chain_push(&pool, &chain, 0, &record)); /* the first chunk still holds records */
 	chain_pool_deinit(&pool);
 }
 
@@ -75,15 +75,13 @@ static void
 sweep(struct chain_pool *pool, struct chain *chain, uint32_t chunks, uint32_t dropped)
 {
 	while (chunks-- > 0) {
-		uint32_t count, kept = 0;
-		uint32_t *records = chain_sweep_begin(pool, chain, &count);
+		struct chain_chunk chunk;
 
-		if (!records)
+		if (!chain_sweep_take(pool, chain, &chunk))
 			continue;
-		for (uint32_t i = 0; i < count; i++)
-			if (keeps(records[i], dropped))
-				records[kept++] = records[i];
-		chain_sweep_end(pool, chain, kept);
+		for (uint32_t i = chunk.begin; i < chunk.end; i++)
+			if (keeps(chunk.words[i], dropped))
+				chain_sweep_keep(pool, chain, 0, chunk.words[i]);
 	}
 }
 
@@ -94,10 +92,11 @@ a_sweep_keeps_the_order_and_gives_chunks_back(void **state)
 	struct chain chain;
 
 	(void)state;
+	chain_init(&pool, &chain);
 	for (uint32_t dropped = 0; dropped <= 8; dropped++) {
-		chain_init(&chain, 1);
+		chain_sweep_restart(&pool, &chain);
 		for (uint32_t i = 0; i < 6000; i++)
-			assert_true(chain_push(&pool, &chain, &i));
+			assert_true(chain_push(&pool, &chain, 0, &i));
 		for (uint32_t i = 0; i < 37; i++)
 			chain_drop(&pool, &chain);
 		sweep(&pool, &chain, 102, dropped);
@@ -121,10 +120,10 @@ records_behind_the_oldest_are_found_across_chunks(void **state)
 	struct chain chain;
 
 	(void)state;
-	chain_init(&chain, 2);
+	chain_init(&pool, &chain);
 	assert_null(chain_peek_ahead(&pool, &chain, 0));
 	for (uint32_t i = 0; i < 100; i++)
-		assert_true(chain_push(&pool, &chain, (uint32_t[]){ i, 0 }));
+		assert_true(chain_push(&pool, &chain, 0, (uint32_t[]){ i, 0 }));
 	assert_null(chain_peek_ahead(&pool, &chain, CHAIN_CHUNK_WORDS)); /* it is in the third chunk */
 	for (uint32_t i = 0; i < 100; i++) {
 		if (i + 8 < 100)
@@ -147,13 +146,13 @@ sweeping_while_the_queue_moves_loses_nothing(void **state)
 	uint64_t keepers = 0; /* queued values that no sweep may drop */
 
 	(void)state;
-	chain_init(&chain, 1);
+	chain_init(&pool, &chain);
 	for (int step = 0; step < 300000; step++) {
 		uint64_t choice = prng_below(&prng, 20);
 
 		if (choice < 10 && keepers < 2000) {
 			next++;
-			assert_true(chain_push(&pool, &chain, &next));
+			assert_true(chain_push(&pool, &chain, 0, &next));
 			keepers += keeps(next, 5);
 		} else if (choice < 17 && chain.count > 0) {
 			uint32_t value = *chain_peek(&pool, &chain);
@@ -172,6 +171,46 @@ sweeping_while_the_queue_moves_loses_nothing(void **state)
 	chain_pool_deinit(&pool);
 }
 
+/* A record is its own number, and each sweep moves it to the next lane, as the growth of a table does. */
+static void
+lanes_keep_their_records_and_about_the_order(void **state)
+{
+	enum { LANES = 16, RECORDS = 50000, DISORDER = 4 * LANES * CHAIN_CHUNK_WORDS };
+	static uint8_t lanes[8 * RECORDS];
+	struct prng prng = { 7 };
+	struct chain_pool pool;
+	struct chain chain;
+	struct error error;
+	uint32_t pushed = 0, dropped = 0;
+
+	(void)state;
+	assert_int_equal(chain_pool_init(&pool, RECORDS, 1, 1, LANES, &error), STATUS_OK);
+	chain_init(&pool, &chain);
+	while (dropped < sizeof lanes) {
+		struct chain_chunk chunk;
+
+		while (chain.count < RECORDS && pushed < sizeof lanes) {
+			lanes[pushed] = (uint8_t)prng_below(&prng, LANES);
+			assert_true(chain_push(&pool, &chain, lanes[pushed], &pushed));
+			pushed++;
+		}
+		if (prng_below(&prng, 40) == 0 && chain_sweep_take(&pool, &chain, &chunk))
+			for (uint32_t i = chunk.begin; i < chunk.end; i++) {
+				lanes[chunk.words[i]] = (uint8_t)((chunk.lane + 1) % LANES);
+				chain_sweep_keep(&pool, &chain, lanes[chunk.words[i]], chunk.words[i]);
+			}
+		const uint32_t record = *chain_peek(&pool, &chain);
+
+		assert_int_equal(chain_peek_lane(&pool, &chain), lanes[record]);
+		assert_in_range(record + DISORDER, dropped, dropped + 2 * DISORDER);
+		lanes[record] = LANES; /* it comes only once */
+		chain_drop(&pool, &chain);
+		dropped++;
+	}
+	assert_true(chain.count == 0 && pool.used == 0);
+	chain_pool_deinit(&pool);
+}
+
 int
 main(void)
 {
@@ -181,6 +220,7 @@ main(void)
 		cmocka_unit_test(a_sweep_keeps_the_order_and_gives_chunks_back),
 		cmocka_unit_test(records_behind_the_oldest_are_found_across_chunks),
 		cmocka_unit_test(sweeping_while_the_queue_moves_loses_nothing),
+		cmocka_unit_test(lanes_keep_their_records_and_about_the_order),
 	};
 
 	return cmocka_run_group_tests_name("chain", tests, NULL, NULL);

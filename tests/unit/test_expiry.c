@@ -12,7 +12,7 @@
 #define START_MS 1700000000123ull
 
 static struct expiry
-new_expiry(uint32_t positions)
+new_expiry(uint64_t positions)
 {
 	struct expiry expiry;
 	struct error error;
@@ -25,7 +25,8 @@ new_expiry(uint32_t positions)
 static uint32_t
 drain(struct expiry *expiry, const uint64_t *expiries, uint64_t *taken_ms, uint64_t wall_ms)
 {
-	uint32_t looked = 0, position;
+	uint32_t looked = 0;
+	uint64_t position;
 
 	for (; expiry_next(expiry, wall_ms, &position); looked++) {
 		if (expiries[position] == 0 || taken_ms[position] != 0)

@@ -135,7 +135,7 @@ the_old_level_is_released_without_the_main_thread(void **state)
 	fill(store, at_ms(0), "k", 250000, 1, 0);
 	finish_growth(store, at_ms(0));
 	assert_true(shard->growth.first > 500000);
-	for (uint32_t position = 0; position < shard->growth.first; position++)
+	for (uint64_t position = 0; position < shard->growth.first; position++)
 		if (position % KEYMAP_BUCKET_POSITIONS < KEYMAP_WAYS)
 			assert_int_equal(keymap_moved_to(shard->map, position), position);
 	store_destroy(store);
@@ -150,7 +150,8 @@ walk_while_adding(struct store *store, uint32_t added, bool holds_positions)
 	struct shard *shard = store_shard(store, 0);
 	struct now now = at_ms(0);
 	uint8_t seen[WALKED] = { 0 };
-	uint32_t position = 0, most = 0;
+	uint64_t position = 0;
+	uint32_t most = 0;
 
 	for (uint32_t page = 0; position < shard_positions(shard); page++) {
 		uint32_t steps = 500, number;

@@ -53,7 +53,7 @@ keys_are_found_singly_and_in_batches_of_any_size(void **state)
 	uint64_t digests[LOOKUP_BATCH_MAX];
 	const uint64_t *wanted[LOOKUP_BATCH_MAX];
 	struct item *items[LOOKUP_BATCH_MAX];
-	uint32_t position;
+	uint64_t position;
 
 	(void)state;
 	for (uint64_t i = 0; i < 1000; i++) {
@@ -86,7 +86,7 @@ keys_with_one_digest_stay_apart(void **state)
 	enum { SAME = 12 }; /* more than a bucket has room for */
 	static struct thing things[SAME + 1];
 	struct keymap *map = new_map(14);
-	uint32_t positions[SAME], position;
+	uint64_t positions[SAME], position;
 
 	(void)state;
 	for (uint64_t i = 0; i <= SAME; i++)
@@ -111,7 +111,7 @@ a_full_table_refuses_keys_until_one_is_removed(void **state)
 	enum { ROOM = 5 * KEYMAP_WAYS };
 	static struct thing things[ROOM + 1];
 	struct keymap *map = new_map(ROOM - 1);
-	uint32_t positions[ROOM], position;
+	uint64_t positions[ROOM], position;
 
 	(void)state;
 	for (int i = 0; i <= ROOM; i++)
@@ -138,7 +138,8 @@ a_placeholder_keeps_its_position_and_is_not_found(void **state)
 	uint64_t digest = digest_of(item);
 	const uint64_t *wanted = &digest;
 	struct keymap *map = new_map(2);
-	uint32_t position, at;
+	uint64_t position;
+	uint64_t at;
 
 	(void)state;
 	assert_true(keymap_put(map, digest, &keymap_nothing, &position));
@@ -163,11 +164,12 @@ a_keymap_does_what_a_plain_array_does(void **state)
 	static struct thing things[KEYS][2]; /* the second one replaces the first, and the other way round */
 	static struct {
 		struct item *item;
-		uint32_t position;
+		uint64_t position;
 	} plain[KEYS];
 	struct keymap *map = new_map(2100);
 	struct prng prng = { 20 };
-	uint32_t live = 0, position;
+	uint32_t live = 0;
+	uint64_t position;
 
 	(void)state;
 	memset(plain, 0, sizeof plain);
@@ -210,7 +212,7 @@ static volatile sig_atomic_t owner_steps;
 static void
 step_owner(int number)
 {
-	static uint32_t position;
+	static uint64_t position;
 
 	(void)number;
 	if (owner_steps % 2 == 1)
@@ -228,7 +230,8 @@ a_key_is_found_while_another_with_its_tag_is_removed(void **state)
 	const struct itimerval often = { { 0, 50 }, { 0, 50 } }, never = { 0 };
 	const uint64_t digest = SHARED_DIGEST, *wanted = &digest;
 	struct item *item = make(&stable, 1), *found;
-	uint32_t position, misses = 0;
+	uint64_t position;
+	uint32_t misses = 0;
 
 	(void)state;
 	raced = new_map(100);

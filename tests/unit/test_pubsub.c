@@ -92,7 +92,8 @@ static uint32_t
 expire_after(struct shard *shard, uint64_t ms)
 {
 	const struct now now = { .mono_ns = rig.now.mono_ns, .wall_ms = rig.now.wall_ms + ms };
-	uint32_t position = 0, steps = UINT32_MAX;
+	uint64_t position = 0;
+	uint32_t steps = UINT32_MAX;
 
 	return shard_expire(shard, &now, &position, &steps);
 }

@@ -386,7 +386,7 @@ count_keys(uint32_t options)
 
 		serve_of(w)->list_left = LIST_POSITIONS_BURST;
 		serve_of(w)->scratch_used = 0;
-		list_execute(serve_of(w), &rig.now, &request, &response);
+		list_execute(serve_of(w), &rig.now, NULL, &request, &response);
 		assert_int_equal(response.status, OP_STATUS_OK);
 		count += response.total_len;
 	}
@@ -414,7 +414,7 @@ key_lists_cover_led_slots_only(void **state)
 
 		serve_of(0)->list_left = LIST_POSITIONS_BURST;
 		serve_of(0)->scratch_used = 0;
-		list_execute(serve_of(0), &rig.now, &request, &response);
+		list_execute(serve_of(0), &rig.now, NULL, &request, &response);
 		assert_int_equal(response.total_len, 1);
 		assert_memory_equal(response.value.data + 1, keys[0], strlen(keys[0]));
 	}

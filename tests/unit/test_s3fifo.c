@@ -71,12 +71,12 @@ on_a_trace_with_scans_it_misses_like_the_reference(void **state)
 }
 
 static struct s3fifo
-new_queue(uint32_t positions)
+new_queue(uint64_t positions)
 {
 	struct s3fifo queue;
 	struct error error;
 
-	assert_int_equal(s3fifo_init(&queue, positions, positions, 1 << 20, &error), STATUS_OK);
+	assert_int_equal(s3fifo_init(&queue, positions, positions, positions, 1 << 20, &error), STATUS_OK);
 	return queue;
 }
 

@@ -691,7 +691,7 @@ flush_slots(struct world *world, const struct slot_set *slots)
 static void
 clear(struct world *world, const struct slot_set *slots)
 {
-	uint32_t position = 0;
+	uint64_t position = 0;
 
 	while (position < shard_positions(world->shard)) {
 		uint32_t steps = 1 + (uint32_t)prng_below(&world->prng, 50);
@@ -751,7 +751,8 @@ pass_time(struct world *world)
 static void
 count_all(struct world *world)
 {
-	uint32_t position = 0, steps = UINT32_MAX, walked = 0, exists = 0, in_slot = 0;
+	uint64_t position = 0;
+	uint32_t steps = UINT32_MAX, walked = 0, exists = 0, in_slot = 0;
 	uint16_t slot = slot_of_key(view_text(name_of(0)));
 
 	shard_expire(world->shard, &world->now, &position, &steps);

@@ -235,7 +235,9 @@ print_next_steps(const struct setup *setup)
 	    "  systemd-sysusers --inline 'u slipring - Slipring'\n"
 	    "  install -o slipring -m 600 -D -t /etc/slipring %s/*\n"
 	    "  systemctl enable --now slipring\n\n"
-	    "Clients then connect to rediss://app:PASSWORD@%s, with app.password and ca.pem of %s/clients.\n",
+	    "Clients then connect to rediss://app:PASSWORD@%s, with app.password and ca.pem of %s/clients.\n"
+	    "Transactions may use any keys, because of writers: one. Keep that with a network card too, whose default\n"
+	    "is writers: all. That scales writes, but the keys of a transaction then need one hash tag.\n",
 	    path, host, host, path);
 }
 

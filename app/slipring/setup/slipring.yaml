@@ -18,9 +18,9 @@ memory: 50%
 # too, and a full node refuses writes instead. Choose none for a cluster that has only queues.
 eviction: volatile
 
-# One node leads all keys, so transactions and scripts need no hash tags, and clients may connect to any node. This
-# allows about 180 million keys. With all, writes and keys scale with the nodes, as in Redis Cluster. The setting
-# cannot change after the cluster's first start.
+# One node leads all keys, so transactions and scripts need no hash tags, and clients may connect to any node. Keep
+# this line with a card too: the default of a card or a cluster is all. Writes and keys then scale with workers and
+# nodes, but the keys of a transaction need one hash tag. The setting cannot change after the cluster's first start.
 writers: one
 
 # A write is on the replicas before it is acknowledged, and on their disks soon after. With always, it also survives

@@ -21,7 +21,7 @@ enum { PLACE_LEN = 36, CURSOR_LEN = PLACE_LEN + 4 };
 struct place {
 	uint64_t member; /* id */
 	uint16_t shard;
-	uint32_t position;
+	uint64_t position;
 };
 
 struct listing {
@@ -59,8 +59,9 @@ seal_of(const char *place, const struct listing *listing)
 static void
 cursor_print(const struct listing *listing, char text[CURSOR_LEN + 1])
 {
-	snprintf(text, CURSOR_LEN + 1, "%016" PRIx64 "%04x%08x%08x", listing->place.member, listing->place.shard,
-	    listing->place.position, (uint32_t)listing->epoch);
+	snprintf(text, CURSOR_LEN + 1, "%016" PRIx64 "%04x%08x%08x", listing->place.member,
+	    (uint8_t)(listing->place.position >> 32) << 8 | (uint8_t)listing->place.shard,
+	    (uint32_t)listing->place.position, (uint32_t)listing->epoch);
 	snprintf(text + PLACE_LEN, 5, "%04x", seal_of(text, listing));
 }
 
@@ -73,8 +74,8 @@ cursor_parse(struct listing *listing, const char *text)
 	    sscanf(text, "%16" SCNx64 "%4x%8x%8x%4x", &listing->place.member, &shard, &position,
 	    &listing->cursor_epoch, &seal) != 5)
 		return false;
-	listing->place.shard = (uint16_t)shard;
-	listing->place.position = position;
+	listing->place.shard = (uint8_t)shard;
+	listing->place.position = (uint64_t)(shard >> 8) << 32 | position;
 	return seal == seal_of(text, listing);
 }
 
@@ -143,7 +144,7 @@ static void
 go_on(struct listing *listing)
 {
 	take_keys(listing);
-	listing->place.position = (uint32_t)listing->op.cursor;
+	listing->place.position = listing->op.cursor;
 	if (listing->op.cursor == 0 && ++listing->place.shard >= listing->op.shards)
 		next_member(listing);
 }

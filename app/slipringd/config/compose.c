@@ -112,24 +112,12 @@ fill_telemetry(const struct config *config, struct io_config *io)
 /* With table: auto, rte_hash may take this fraction of the budget. */
 enum { RTE_HASH_BUDGET_PART = 3 };
 
-/* One shard's table holds this many keys, and this much memory cannot hold more. */
-enum { ONE_WRITER_ITEMS_MAX = 180000000, ONE_WRITER_GIB_MAX = 8 };
-
-static bool
-fits_one_shard(const struct config *config)
-{
-	return config->memory <= (uint64_t)ONE_WRITER_GIB_MAX << 30 ||
-	    (config->items_max > 0 && config->items_max <= ONE_WRITER_ITEMS_MAX);
-}
-
-/* `auto` never lowers the number of keys that a node can hold, or a log might not load whole. */
 static bool
 has_one_writer(const struct config *config)
 {
 	if (config->writers != WRITERS_AUTO)
 		return config->writers == WRITERS_ONE;
-	return !config_has_card(config) && !config->cluster_enabled && config->resp_enabled &&
-	    config->resp_cluster != RESP_REDIRECT && fits_one_shard(config);
+	return !config_has_card(config) && !config->cluster_enabled;
 }
 
 /* A table that grows has room for the pages of collections without reserving it. */
@@ -155,7 +143,8 @@ fill_store(const struct config *config, struct store_config *store)
 	store->grows = config->table == TABLE_COMPACT || (config->table == TABLE_AUTO && !config_has_card(config));
 	store->table = store->grows ? NULL : &keymap_rte_hash;
 	if (config->table == TABLE_AUTO && store->table && (store_table_bytes(store) > TABLES_BYTES_MAX ||
-	    store_table_bytes(store) > config->memory / RTE_HASH_BUDGET_PART))
+	    store_table_bytes(store) > config->memory / RTE_HASH_BUDGET_PART ||
+	    (store->one_writer && store_lacks_entries(store))))
 		replace_rte_hash(store);
 }
 
@@ -170,9 +159,11 @@ compose_check_tables(const struct config *config, struct problems *problems)
 	fill_store(config, &store);
 	if (store_check_config(&store, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
-	if (store.one_writer && !fits_one_shard(config))
-		problems_add(problems, true, "writers: one holds at most about %d million keys, and evicts beyond "
-		    "that; for more keys set writers: all", ONE_WRITER_ITEMS_MAX / 1000000);
+	/* Unless the user has asked for one writer, the log may be of several, and would not load whole. */
+	if (store.one_writer && store_lacks_entries(&store))
+		problems_add(problems, config->writers == WRITERS_ONE || config->workers == 1,
+		    "with table: rte_hash, one writer holds at most %u million keys, which is too few for this node; "
+		    "remove that setting, or set writers: all", table_items_in(TABLE_ENTRIES_MAX) / 1000000);
 }
 
 static bool

@@ -41,7 +41,7 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 	memset(sums[node], 0, sizeof sums[node]);
 	for (uint32_t w = 0; w < workers->count; w++) {
 		struct shard *shard = store_shard(workers->store, w);
-		uint32_t position = 0;
+		uint64_t position = 0;
 
 		while (position < shard_positions(shard)) {
 			uint32_t steps = 1024;

@@ -67,7 +67,8 @@ lacks_pages(const struct shard *shard, const struct item *item)
 static void
 record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots *slots, struct now now)
 {
-	uint32_t position = 0, steps = UINT32_MAX;
+	uint64_t position = 0;
+	uint32_t steps = UINT32_MAX;
 	const struct item *item;
 
 	while (mirror->count < MIRROR_ITEMS && (item = shard_walk(shard, &now, &position, &steps)) != NULL) {

@@ -30,7 +30,8 @@ static uint32_t
 damage_shard(const struct replication *copies, struct workers *workers, uint32_t worker, struct now now)
 {
 	struct shard *shard = store_shard(workers->store, worker);
-	uint32_t position = 0, done = 0;
+	uint64_t position = 0;
+	uint32_t done = 0;
 
 	while (position < shard_positions(shard)) {
 		uint32_t steps = 1;

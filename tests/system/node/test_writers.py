@@ -1,6 +1,9 @@
 """Transactions on nodes with several workers, and the settings writers and resp.non_atomic."""
+import contextlib
 import json
+import os
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -14,6 +17,19 @@ from test_persistence import connect, fill, start
 TWO = ("--workers=2", "--float-lcores")
 APART, TAGGED = [f"account:{i}" for i in range(30)], [f"{{bank}}:{i}" for i in range(30)]
 CLIENTS, ROUNDS = 4, 100
+
+
+def needs_gib(gib):
+    has = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return pytest.mark.skipif(has < gib << 30, reason=f"the machine has less than {gib} GiB")
+
+
+def settled_size(client):
+    sizes = [-1, client.dbsize()]
+    while sizes[-1] != sizes[-2]:
+        time.sleep(0.2)
+        sizes.append(client.dbsize())
+    return sizes[-1]
 
 
 def count(client, keys, may_fail=False):
@@ -89,15 +105,46 @@ def test_any_worker_reads_collections_in_order(machine):
 
 
 @pytest.mark.parametrize("option", ["--resp.cluster=redirect", "--resp.enabled=false"])
-def test_other_nodes_keep_all_writers(machine, option):
-    assert "2 workers\n" in machine.start(*TWO, option).ready().log()
+def test_any_single_node_on_sockets_has_one_writer(machine, option):
+    assert "2 workers, one writer" in machine.start(*TWO, option).ready().log()
 
 
-@pytest.mark.parametrize("writers", ["auto", "one"])
-def test_a_node_too_large_for_one_shard_has_one_writer_only_on_request(machine, writers):
-    node = machine.start(*TWO, "--memory=9G", f"--writers={writers}", "--check-config")
-    assert node.process.wait(30) == 0, node.log()
-    assert ("180 million keys" in node.log()) == (writers == "one"), node.log()
+def resident_mib(node):
+    with open(f"/proc/{node.process.pid}/statm") as statm:
+        return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") >> 20
+
+
+@needs_gib(17)
+@pytest.mark.parametrize("mode", ["off", "batch"])
+def test_a_large_node_has_atomic_transactions_and_touches_little_memory(machine, mode):
+    node, client = start(machine, mode, *TWO, "--memory=16G")
+    expect_exact_count([connect(machine) for _ in range(CLIENTS)], APART)
+    fill(client, 100000, bytes(100))
+    assert len(set(client.scan_iter(count=1000))) == 100000 + len(APART)
+    assert resident_mib(node) < 300
+
+
+@needs_gib(23)
+@pytest.mark.parametrize("writers", ["auto", "one", "all"])
+def test_one_rte_hash_does_not_silently_replace_several(machine, writers):
+    node = machine.start(*TWO, "--memory=22G", "--table=rte_hash", "--items-max=250000000", f"--writers={writers}",
+                         "--check-config")
+    assert (node.process.wait(30) != 0) == (writers == "auto"), node.log()
+    assert ("241 million keys" in node.log()) == (writers != "all"), node.log()
+
+
+@pytest.mark.parametrize("eviction", ["all", "none"])
+def test_one_writer_loads_all_that_several_full_ones_held(machine, eviction):
+    options = "--workers=4", "--float-lcores", "--memory=48M", f"--eviction={eviction}"
+    node, client = start(machine, "batch", *options, "--writers=all")
+    with contextlib.suppress(redis.ResponseError):
+        fill(client, 300000, bytes(150))
+    held = settled_size(client)
+    assert 100000 < held < 300000
+    node.process.terminate()
+    assert node.process.wait(60) == 0
+    _, client = start(machine, "batch", *options)
+    assert client.dbsize() == held
 
 
 def test_one_writer_has_all_memory(machine):

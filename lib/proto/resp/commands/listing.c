@@ -286,7 +286,7 @@ judge_keys_page(struct resp_compose *c, const struct response *response)
 
 	if (step != WALK_PAGE)
 		return step;
-	if (memory->walk.position != 0 && response->offset != memory->moved_below) {
+	if (walk_position(&memory->walk) != 0 && response->offset != memory->moved_below) {
 		memory->walk = (struct walk){ 0 };
 		return WALK_RESTARTED;
 	}
@@ -384,7 +384,7 @@ resp_parse_scan(struct resp_parse *p)
 	if (!resp_goes_on(p)) {
 		if (!resp_go_on(p))
 			return;
-		p->state->memory->walk = walk_of_cursor(scan.cursor);
+		p->state->memory->walk = walk_of_cursor(scan.cursor, p->pass->facts->one_writer);
 		return;
 	}
 	if (memory->sum == 0) /* the first page, or the first one after a restart */
@@ -544,7 +544,7 @@ resp_compose_randomkey(struct resp_compose *c, const struct resp_run *run)
 		if (!move_on(c, run->responses))
 			put_random_key(c);
 	} else if (++memory->ends < 2) {
-		memory->walk.position = 0; /* once more from the start of this shard */
+		walk_go_to(&memory->walk, 0); /* once more from the start of this shard */
 	} else { /* its keys have expired, or are added later by the transaction */
 		search_all_shards(memory);
 	}

@@ -131,14 +131,14 @@ handle_scan_keys(struct call *call)
 	struct resp_scan scan;
 	const enum resp_reply_code refusal = resp_scan_options(call->parsed, 1, &scan);
 	struct walk walk = ring && ring->self != RING_NOBODY ? walk_in_step(scan.cursor, &ring->snapshot, ring->self) :
-	    walk_of_cursor(scan.cursor);
+	    walk_of_cursor(scan.cursor, true);
 	struct listing listing;
 
 	if (refusal != RESP_REPLY_COMPOSED)
 		call_refuse(call, refusal);
 	begin_listing(call, &listing, scan.has_pattern ? &scan.pattern : NULL, scan.only);
 	listing.request.client_flags = scan.type;
-	listing.request.handle = scan.nothing ? 0 : walk.position;
+	listing.request.handle = scan.nothing ? 0 : walk_position(&walk);
 	for (uint32_t pages = 0; !scan.nothing && pages < RESP_SCAN_PAGES && listing.count < scan.count; pages++) {
 		const int64_t left = scan.count - listing.count;
 
@@ -149,8 +149,8 @@ handle_scan_keys(struct call *call)
 		if (listing.request.handle == 0)
 			break;
 	}
-	walk.position = listing.request.handle & ((1u << WALK_POSITION_BITS) - 1);
-	end_listing(call, &listing, &(uint64_t){ walk.position != 0 ? walk_cursor(&walk) : 0 });
+	walk_go_to(&walk, listing.request.handle);
+	end_listing(call, &listing, &(uint64_t){ listing.request.handle != 0 ? walk_cursor(&walk) : 0 });
 }
 
 /* If the key at a random position will not do, it takes the first one behind that, as if the table were a ring. */
