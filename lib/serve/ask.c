@@ -134,6 +134,32 @@ give_up_forgotten(const struct serve *serve, struct ask *ask)
 	ask->repeats = ASK_REPEATS_MAX;
 }
 
+/* Whether an answer says that nothing was executed, and that it might be a moment later. */
+static bool
+is_refusal(uint8_t status)
+{
+	return op_status_is_busy(status) || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
+	    status == OP_STATUS_NOT_JOINED;
+}
+
+/* A write whose outcome is unknown may still be on its way, and must not undo one of a later stage. */
+static void
+give_up_behind_lost(struct ask *ask)
+{
+	for (uint64_t left = ask->answered; left != 0; left &= left - 1) {
+		const uint32_t i = (uint32_t)__builtin_ctzll(left);
+		const uint8_t status = ask->responses[i].status;
+
+		if (!op_is_write(ask->requests[i].op) ||
+		    (status != OP_STATUS_OWNER_TIMEOUT && !((ask->unsure >> i & 1) && is_refusal(status))))
+			continue;
+		for (uint32_t k = i + 1; k < ask->count; k++)
+			if (!(ask->answered >> k & 1) && op_is_write(ask->requests[k].op) &&
+			    ask->requests[k].slot == ask->requests[i].slot)
+				answer(ask, 1ull << k, OP_STATUS_BUSY_BEHIND_FAILURE);
+	}
+}
+
 /* What is to be asked for next; flushes of a node by itself are run on the way. False: nothing. */
 static ON_WORKER bool
 plan_next(struct serve *serve, const struct now *now, struct ask *ask, struct plan *plan)
@@ -143,6 +169,9 @@ plan_next(struct serve *serve, const struct now *now, struct ask *ask, struct pl
 
 	if (__builtin_expect(ask->unsure != 0, 0))
 		give_up_forgotten(serve, ask);
+	if (serve->copied && mapping_has_one_slot() && ask->place != ASK_AHEAD &&
+	    (first_bits(ask->count) & ~ask->answered) != 0)
+		give_up_behind_lost(ask);
 	while (!serve_has_one_writer(serve) && (stage = stage_of(ask, &alone)) != 0) {
 		if (plan_make(serve, ask->requests, ask->count, stage, true, plan))
 			return true;
@@ -237,7 +266,7 @@ ask_take(struct blocks *blocks, struct view input, const struct request *request
 static void
 refuse(struct burst *burst, const struct plan *plan, uint32_t count)
 {
-	uint64_t refused = plan->core | plan->nobody;
+	uint64_t refused = plan->core | plan->nobody | (plan->later & plan->foreign);
 
 	for (uint32_t w = 0; w < WORKER_MAX; w++)
 		refused |= plan->at[w] & ~plan->reads;
@@ -284,9 +313,9 @@ ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, stru
 	if (serve_read_level(serve) != LEVEL_DEFAULT)
 		level_set_reads(serve_read_level(serve), requests, count);
 	plan_make(serve, requests, count, first_bits(count), waits, &plan);
-	if (!plan_look_up(serve, requests, &plan))
+	if (!plan_look_up(serve, requests, count, &plan) && plan.later == 0)
 		return NULL;
-	ask = plan.core != 0 || plan.workers != 0 ?
+	ask = plan.core != 0 || plan.workers != 0 || plan.later != 0 ?
 	    ask_of_pass(turn, input, requests, burst->responses + burst->request_count, count) : NULL;
 	if (!ask) {
 		refuse(burst, &plan, count);
@@ -471,14 +500,6 @@ wait_again(struct ask_line *line, struct ask *ask)
 	ask_line_add(line, ask);
 }
 
-/* Whether an answer says that nothing was executed, and that it might be a moment later. */
-static bool
-is_refusal(uint8_t status)
-{
-	return op_status_is_busy(status) || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
-	    status == OP_STATUS_NOT_JOINED;
-}
-
 void
 ask_doubt(const struct ask *ask, struct response *responses)
 {
@@ -520,14 +541,15 @@ is_lost(const struct serve *serve, const struct ask *ask, uint32_t i)
 	    (status == OP_STATUS_OWNER_TIMEOUT || ((ask->unsure >> i & 1) && is_refusal(status)));
 }
 
-/* Whether a request behind i writes to its slot; those of `but` do not count. */
+/* Whether a request behind i has written to its slot; those of `but` do not count. */
 static bool
 is_followed(const struct ask *ask, uint32_t i, uint64_t but)
 {
 	for (uint32_t k = i + 1; k < ask->count; k++) {
 		const struct request *request = &ask->requests[k];
 
-		if (request->op == OP_FLUSH || (is_writing(request) && request->slot == ask->requests[i].slot && !(but >> k & 1)))
+		if (request->op == OP_FLUSH || (is_writing(request) && request->slot == ask->requests[i].slot &&
+		    ((ask->answered & ~but) >> k & 1)))
 			return true;
 	}
 	return false;
@@ -578,14 +600,12 @@ lose_groups(const struct serve *serve, struct ask *ask)
 static uint64_t
 find_lost(const struct serve *serve, struct ask *ask)
 {
-	const uint64_t early = ask->place == ASK_AHEAD ? ~ask->answered : 0;
 	uint64_t again = 0;
 
 	for (uint32_t i = ask->count; i-- > 0;) {
 		bool read = is_reading(&ask->requests[i]);
 
-		if (!(ask->answered >> i & 1) || !is_lost(serve, ask, i) ||
-		    is_followed(ask, i, read ? 0 : again | early))
+		if (!(ask->answered >> i & 1) || !is_lost(serve, ask, i) || is_followed(ask, i, read ? 0 : again))
 			continue;
 		again |= 1ull << i;
 		if (read)
@@ -655,6 +675,21 @@ is_flush_in_doubt(const struct serve *serve, const struct ask *ask, uint32_t i)
 	    serve->ring && serve->ring->snapshot.topology.epoch != ask->flushed_epoch;
 }
 
+/* The frame leaves these requests unanswered, like reads that must be repeated (isolation.h). */
+static void
+put_off(struct request *requests, struct response *responses, uint64_t ops)
+{
+	for (; ops != 0; ops &= ops - 1) {
+		struct request *request = &requests[__builtin_ctzll(ops)];
+
+		if (request->op == OP_NONE)
+			continue;
+		request->op = OP_ANSWERED;
+		request->flags |= REQUEST_FOREIGN;
+		respond(&responses[__builtin_ctzll(ops)], OP_STATUS_BUSY_CONNECTION_MEMORY); /* if it cannot wait */
+	}
+}
+
 bool
 ask_restore(struct serve *serve, struct burst *burst, struct ask *ask)
 {
@@ -664,7 +699,7 @@ ask_restore(struct serve *serve, struct burst *burst, struct ask *ask)
 
 	if (__builtin_expect(serve->steps.is_running, 0)) /* it may have begun while others were asked */
 		ask->waits |= step_queue_delays(serve, ask->requests, ask->count);
-	if (plan_next(serve, &burst->now, ask, &plan) || plan_look_up(serve, ask->requests, &plan)) {
+	if (plan_next(serve, &burst->now, ask, &plan) || plan_look_up(serve, ask->requests, ask->count, &plan)) {
 		wait_again(line_of(serve, &plan), ask);
 		return false;
 	}
@@ -679,6 +714,9 @@ ask_restore(struct serve *serve, struct burst *burst, struct ask *ask)
 			read_dead(serve, &requests[i], &responses[i]);
 		requests[i].op = OP_ANSWERED;
 	}
+	ask->has_later = plan.later != 0;
+	if (__builtin_expect(ask->has_later, 0))
+		put_off(requests, responses, plan.later & first_bits(ask->count) & ~ask->answered);
 	return true;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "proto/step.h"
+#include "serve/read_order.h"
 #include "serve/repair.h"
 #include "serve/replica_read.h"
 #include "serve/route.h"
@@ -79,6 +80,18 @@ has_foreign_pages(const struct serve *serve, const struct request *request)
 	return item && item_is_head(item);
 }
 
+/* Of the requests for other nodes, these reads might stay. */
+static void
+keep_reads(const struct serve *serve, struct request *requests, uint32_t count, uint64_t reads, struct plan *plan)
+{
+	const struct read_order order = read_order_of_pass(serve, requests, count, reads, plan->foreign & ~reads,
+	    plan->workers == 0 && plan->nobody == 0 && plan->reads == 0);
+
+	plan->copies = order.reads;
+	plan->later = order.later;
+	plan->core = plan->foreign & ~order.reads & ~order.later;
+}
+
 bool
 plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all,
     struct plan *plan)
@@ -120,8 +133,9 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 		has_own_write |= op_is_write(request->op);
 	}
 	if (foreign != 0) { /* a read that stays runs last, which would be behind a flush or outside its guard's step */
-		plan->copies = replica_choose(serve, requests, foreign, !has_flush && guarded_ops == 0);
-		plan->core &= ~plan->copies;
+		plan->foreign = plan->core;
+		keep_reads(serve, requests, count,
+		    replica_choose(serve, requests, foreign, !has_flush && guarded_ops == 0), plan);
 	}
 	/* This worker's writes would otherwise wait for their commit only after the others have. */
 	if (has_own_write && serve->copied && !has_flush && (plan->core != 0 || plan->workers != 0)) {
@@ -134,13 +148,11 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 }
 
 bool
-plan_look_up(struct serve *serve, struct request *requests, struct plan *plan)
+plan_look_up(struct serve *serve, struct request *requests, uint32_t count, struct plan *plan)
 {
-	if (plan->copies != 0) {
-		const uint64_t found = replica_look_up(serve, requests, plan->copies);
+	const uint64_t found = plan->copies != 0 ? replica_look_up(serve, requests, plan->copies) : 0;
 
-		plan->core |= plan->copies & ~found;
-		plan->copies = found;
-	}
+	if (found != plan->copies)
+		keep_reads(serve, requests, count, found, plan);
 	return plan->workers != 0 || plan->core != 0 || plan->nobody != 0;
 }

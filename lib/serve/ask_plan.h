@@ -7,7 +7,7 @@
  * Order: the requests of one shard are executed in order. So a read, which any worker could execute, goes to its
  *   shard's worker if another request of the pass goes there. An OP_GUARD and the requests that it guards all go to the
  *   guard's destination. Requests that the parser has answered (OP_NONE) are not sent anywhere.
- *   A read that this replica could answer follows the other requests of its slot to the leader (replica_read.h).
+ *   Reads that this replica answers may divide the pass into stages (read_order.h).
  * Threads: the worker's lcore. Memory: the caller's.
  */
 #ifndef SERVE_ASK_PLAN_H
@@ -25,6 +25,8 @@ struct plan {
 	uint64_t reads;          /* reads that this worker could execute; they are in at[] only to keep the order */
 	uint64_t core;           /* requests for other nodes */
 	uint64_t copies;         /* reads of other nodes' keys that this worker may answer as a replica */
+	uint64_t foreign;        /* `core` and `copies`, and the like in later stages */
+	uint64_t later;          /* in none of the other sets but `copies`: they wait for another plan */
 	uint64_t nobody;         /* refused */
 	uint32_t workers;        /* bit w: at[w] is not empty */
 	uint8_t status[FRAME_OPS_MAX]; /* the reason for each request in `nobody` */
@@ -37,6 +39,6 @@ struct plan {
 bool plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all,
     struct plan *plan) ON_WORKER;
 /* Call before the pass runs in this burst. Moves the `copies` that are not found to `core`. Returns as plan_make(). */
-bool plan_look_up(struct serve *serve, struct request *requests, struct plan *plan) ON_WORKER;
+bool plan_look_up(struct serve *serve, struct request *requests, uint32_t count, struct plan *plan) ON_WORKER;
 
 #endif

@@ -3,6 +3,7 @@
 #include "proto/answers.h"
 #include "serve/condition.h"
 #include "serve/read.h"
+#include "serve/read_order.h"
 #include "serve/repair.h"
 #include "serve/replica_read.h"
 #include "serve/route.h"
@@ -201,7 +202,7 @@ keep_reads(const struct parcel *parcel, uint64_t foreign, uint64_t forwarded)
 	if (kept != 0 && (is_native || kept == forwarded))
 		kept = replica_look_up(parcel->serve, parcel->requests, kept);
 	if (is_native || kept == forwarded)
-		return kept;
+		return read_order_of_frame(parcel->serve, parcel->requests, kept, forwarded & ~kept);
 	/* A memcached datagram runs when the answers of other nodes have come, and the items may be gone by then. */
 	replica_give_up(parcel->serve, parcel->requests, kept);
 	return 0;

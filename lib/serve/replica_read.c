@@ -26,29 +26,6 @@ replica_give_up(const struct serve *serve, struct request *requests, uint64_t re
 		forward_read(serve, &requests[__builtin_ctzll(reads)], COUNTER_FORWARDED_READS_IN_ORDER);
 }
 
-/* Returns the `reads` in whose slots no request is `forwarded`, and gives up the others. */
-static uint64_t
-keep_order(const struct serve *serve, struct request *requests, uint64_t reads, uint64_t forwarded)
-{
-	uint64_t following = 0, slots = 0; /* a filter, by the low bits of the slots */
-
-	if (forwarded == 0 || MUTATED(&serve->config, REPLICA_READS_UNORDERED))
-		return reads;
-	for (uint64_t left = forwarded; left != 0; left &= left - 1)
-		slots |= 1ull << requests[__builtin_ctzll(left)].slot % 64;
-	for (uint64_t read = reads; read != 0; read &= read - 1) {
-		const uint16_t slot = requests[__builtin_ctzll(read)].slot;
-
-		for (uint64_t left = slots >> slot % 64 & 1 ? forwarded : 0; left != 0; left &= left - 1)
-			if (requests[__builtin_ctzll(left)].slot == slot) {
-				following |= read & -read;
-				break;
-			}
-	}
-	replica_give_up(serve, requests, following);
-	return reads & ~following;
-}
-
 /* --- choosing --------------------------------------------------------------------------------- */
 
 static enum counter
@@ -83,7 +60,7 @@ replica_choose(const struct serve *serve, struct request *requests, uint64_t for
 		else
 			forward_read(serve, request, verdict);
 	}
-	return chosen != 0 ? keep_order(serve, requests, chosen, foreign & ~chosen) : 0;
+	return chosen;
 }
 
 /* --- looking up ------------------------------------------------------------------------------- */
@@ -222,7 +199,7 @@ replica_look_up(struct serve *serve, struct request *requests, uint64_t chosen)
 		request->flags |= REQUEST_AT_REPLICA;
 		found |= 1ull << attempts.places[n];
 	}
-	return keep_order(serve, requests, found, chosen & ~found);
+	return found;
 }
 
 void

@@ -8,9 +8,7 @@
  *   REQUEST_ANY_COPY, or they are native GETs. The default level also needs the leader's grant
  *   (replication/read_grants.h), and an item that neither expires soon nor awaits a delayed flush.
  * Misses and large values always go to the leader, because a replica evicts, expires and flushes at its own moments.
- * Order: if one request of a slot is forwarded, so are the slot's reads in the same frame or pass, because only the
- *   leader can run them in their order. So an MGET within one slot is answered wholly here, from one state, or not at
- *   all.
+ * Order: read_order.h decides which of these reads may stay beside requests that are forwarded.
  * How: replica_choose() picks the reads that may stay, and replica_look_up() finds their items. The second result
  *   holds only for the current burst, so a pass that has waited looks again. The answer then needs a lease like any
  *   other (commit_wait.h).

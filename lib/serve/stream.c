@@ -394,6 +394,7 @@ resume(struct visit *v)
 	turn->may_cork = ask->was_held && turn->again && turn->input.len > 0;
 	add_frame(v, view_of(ask->bytes, ask->bytes_len), ask->count, ask->stamp);
 	v->burst->frames[v->burst->frame_count - 1].uncommitted |= ask->flushed;
+	v->burst->frames[v->burst->frame_count - 1].rereads = ask->has_later;
 	if (stream->body && !stream->body->parsed) {
 		turn->again = false;
 		give_room(v);

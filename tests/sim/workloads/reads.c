@@ -12,7 +12,7 @@
 enum {
 	BUSY_KEYS = 12, KEYS = BUSY_KEYS + 48, /* the others are read so rarely that they are evicted */
 	NODES_MAX = 5, CLIENTS_PER_NODE = 4, READ_CLIENTS = NODES_MAX * CLIENTS_PER_NODE,
-	NAME_SIZE = 32, RESULTS_MAX = 16, FILLER_KEY_LEN = 900, PAGED_LEN = 19000,
+	NAME_SIZE = 32, RESULTS_MAX = 24, FILLER_KEY_LEN = 900, PAGED_LEN = 19000,
 	NOT_A_VALUE = 1 << 20, /* the result of a write, and a value that exists only within a transaction */
 };
 
@@ -39,6 +39,7 @@ struct read_client {
 	struct key *key;
 	uint32_t generation, state;
 	uint32_t values;      /* in each read's reply */
+	uint32_t leading;     /* results in front of the read before a write */
 	struct register_read read;
 	uint64_t sent_ns;
 };
@@ -170,7 +171,14 @@ begin_write(struct sim *sim, struct read_client *client, struct key *key)
 	    is_busy && key->shape == SHAPE_STRING ? ttls_ms[draw(sizeof ttls_ms / sizeof *ttls_ms)] : 0;
 	const bool is_fleeting = run.company == READS_EVICTION || (ttl_ms != 0 && ttl_ms < MS_PER_SEC);
 
-	if (is_busy) {
+	client->leading = 0;
+	if (is_busy && draw(2) == 0) { /* the reads between two writes make a stage (serve/read_order.h) */
+		caller_say(&client->caller, "SET {%u}other 1\n", (unsigned)(key - run.keys) / 2);
+		begin_read(client, key);
+		say_read(client);
+		say_read(client);
+		client->leading = 1 + 2 * client->values;
+	} else if (is_busy) {
 		begin_read(client, key);
 	} else {
 		renew_key(key);
@@ -287,7 +295,7 @@ end_write(struct sim *sim, struct read_client *client, const uint32_t *results, 
 	register_acknowledge(&key->judged, client->state);
 	if (client->values == 0)
 		return;
-	judge_read(sim, client, &client->read, results, client->state - 1);
+	judge_read(sim, client, &client->read, results + client->leading, client->state - 1);
 	behind.floor = 2 * client->state;
 	judge_read(sim, client, &behind, results + count - client->values, client->state);
 }

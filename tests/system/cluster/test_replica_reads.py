@@ -1,9 +1,11 @@
 """Replicas answer plain reads in a real cluster of three nodes, and all nodes give the same answers."""
 import json
+import random
 import signal
 import socket
 import struct
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -178,3 +180,69 @@ def test_the_setting_sends_all_default_reads_to_the_leader():
         assert [cluster.ask("GET", "k", node=node) for node in ALL] == [b"v"] * 3
         assert sum(counted(cluster, node) for node in ALL) == 0
         assert sum(counted(cluster, node, "forwarded_reads_not_ready") for node in ALL) >= 2
+
+
+@pytest.fixture(scope="module")
+def led():
+    """Returns a cluster with one leader, the number of a replica, and a function that connects to that."""
+    with local.machine() as machine:
+        cluster = found(machine, writers="one", memory="64M", **{"resp.cluster": "off"})
+        cluster.ask("SET", "k", "v")
+        node = await_replica(cluster, "k")
+        yield cluster, node, lambda: cluster.client(node)
+
+
+def test_a_replica_of_one_leader_answers_the_reads_between_writes(led):
+    cluster, node, connect = led
+    client, draw, keys, reads = connect(), random.Random(1), 20000, 0
+    values = dict.fromkeys(range(keys), b"0")
+    client.mset(values)
+    time.sleep(0.2)
+    before = counted(cluster, node)
+    for turn in range(300):
+        pipe, expected = client.pipeline(transaction=False), []
+        for key in (draw.randrange(keys) for _ in range(16)):
+            if draw.random() < 0.1:
+                values[key] = b"%d" % turn
+                pipe.set(key, values[key])
+                expected.append(True)
+            else:
+                pipe.get(key)
+                expected.append(values[key])
+                reads += 1
+        assert pipe.execute() == expected
+    assert counted(cluster, node) - before >= 0.9 * reads
+
+
+def test_a_pipeline_at_a_replica_reads_while_it_holds_a_lock(led):
+    """Each holder leaves a value that is odd only while it has the lock."""
+    cluster, node, connect = led
+    names = [f"guarded{number}" for number in range(3)]
+    connect().mset(dict.fromkeys(names, 0))
+    before, until = counted(cluster, node), time.monotonic() + 3
+
+    def change():
+        client = connect()
+        while time.monotonic() < until:
+            if client.set("lock", "writer", nx=True):
+                for _ in range(2):
+                    client.pipeline().incr(names[0]).incr(names[1]).incr(names[2]).execute()
+                client.delete("lock")
+                time.sleep(0.05)
+
+    def look():
+        client, seen = connect(), set()
+        while time.monotonic() < until:
+            pipe = client.pipeline(transaction=False).set("lock", "reader", nx=True)
+            for name in names:
+                pipe.get(name)
+            has_lock, *values, _ = pipe.execute_command("DELIFEQ", "lock", "reader").execute()
+            seen.update([tuple(map(int, values))] * bool(has_lock))
+            time.sleep(0.001)
+        return seen
+
+    with ThreadPoolExecutor() as pool:
+        changer, seen = pool.submit(change), pool.submit(look).result()
+        changer.result()
+    assert len(seen) > 1 and all(len(set(values)) == 1 and values[0] % 2 == 0 for values in seen), seen
+    assert counted(cluster, node) > before
