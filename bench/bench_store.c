@@ -124,7 +124,7 @@ choose(struct bench *bench)
 	for (uint32_t i = 0; i < LOOKUPS; i++) {
 		struct view key = key_of(bench->requests[i], (uint32_t)prng_below(&prng, bench->keys));
 
-		bench->lookups[i] = (struct lookup){ key, store_digest(bench->store, key), 0 };
+		bench->lookups[i] = (struct lookup){ key, store_digest(bench->store, key), 0, false };
 	}
 }
 

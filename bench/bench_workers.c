@@ -10,15 +10,13 @@
 #include <getopt.h>
 #include <pthread.h>
 
+#include "bench/crew.h"
 #include "bench/frames.h"
-#include "bench/rig.h"
-#include "io/io.h"
 #include "net/net.h"
-#include "node/host.h"
 #include "serve/state.h"
 #include "store/keymap_rte.h"
 
-enum { WORKERS_MAX = 2, VALUE_LEN = 64, MAILS_OUT_MAX = 128, VERIFY_EVERY = 64, PORT = 7411 };
+enum { WORKERS_MAX = 2, VALUE_LEN = 64, VERIFY_EVERY = 64, PORT = 7411 };
 enum load { LOAD_GET, LOAD_SET, LOAD_MIXED, LOAD_HOT, LOAD_ASTRAY, LOAD_COUNT };
 
 static const char *const load_names[] = { "GET", "SET", "10 % SET", "GET of one key", "SET at another worker" };
@@ -30,11 +28,11 @@ struct options {
 };
 
 struct worker {
-	struct rig rig;
+	struct crew_member *member;
+	struct rig *rig;
 	struct net net;
 	struct pkt pkts[BURST_MAX];
 	struct template get, set;
-	struct mailbox *mailbox;
 	pthread_t thread;
 	uint32_t index;
 	uint32_t *any_keys, *own_keys, *other_keys, position; /* traces */
@@ -43,6 +41,7 @@ struct worker {
 } __attribute__((aligned(128)));
 
 static struct options options = { .workers = 1, .keys = 1000000, .seconds = 1 };
+static struct crew_member members[WORKERS_MAX];
 static struct worker workers[WORKERS_MAX];
 static const uint32_t hot_keys[BURST_MAX];
 static uint16_t *slots;
@@ -54,10 +53,10 @@ static _Atomic uint32_t phases_ended;
 static void
 receive(struct worker *w, const struct template *t, const uint32_t *keys, uint32_t n)
 {
-	struct burst *burst = &w->rig.burst;
+	struct burst *burst = &w->rig->burst;
 
 	for (uint32_t i = 0; i < n; i++) {
-		w->pkts[i] = rig_pkt(&w->rig);
+		w->pkts[i] = rig_pkt(w->rig);
 		w->pkts[i].len = t->len;
 		template_write(t, w->pkts[i].data, w->sequence++, w->cookie, &keys[i], slots);
 	}
@@ -69,7 +68,7 @@ receive(struct worker *w, const struct template *t, const uint32_t *keys, uint32
 static void
 take_replies(struct worker *w, const uint32_t *asked)
 {
-	const struct burst *burst = &w->rig.burst;
+	const struct burst *burst = &w->rig->burst;
 
 	for (uint32_t i = 0; i < burst->reply_count; i++) {
 		const struct pkt *pkt = burst->replies[i].pkt;
@@ -93,28 +92,18 @@ take_replies(struct worker *w, const uint32_t *asked)
 static uint32_t
 run_round(struct worker *w, const struct template *t, const uint32_t *keys, uint32_t most)
 {
-	struct burst *burst = &w->rig.burst;
-	struct mail *mails[HOST_MAILS_MAX];
-	uint32_t n = mailbox_receive(w->mailbox, (void **)mails, HOST_MAILS_MAX);
+	struct burst *burst = &w->rig->burst;
+	uint32_t n;
 
-	rig_now(&burst->now);
-	rig_refill(&w->rig);
-	burst->datagram_count = 0;
-	for (uint32_t i = 0; i < n; i++)
-		CHECK(host_accept(w->rig.serve, burst, &w->rig.counters, mails[i]));
+	crew_take_mails(w->member);
 	/* This counts SETs that wait for memory too. Without a free mail they are refused, and lose their keys. */
-	n = w->rig.serve->mails.out >= MAILS_OUT_MAX ? 0 : BURST_MAX - burst->datagram_count;
+	n = w->rig->serve->mails.out >= TRANSFERS_EAGER ? 0 : BURST_MAX - burst->datagram_count;
 	n = n < most ? n : most;
 	receive(w, t, keys, n);
-	serve_parse(w->rig.serve, burst);
-	serve_run(w->rig.serve, burst);
-	serve_compose(w->rig.serve, burst);
+	crew_serve(w->member);
 	net_output(&w->net, burst->replies, burst->reply_count);
 	take_replies(w, t == &w->get && w->rounds++ % VERIFY_EVERY == 0 ? keys : NULL);
-	for (uint32_t i = 0; i < burst->outbox.count; i++)
-		CHECK(mailbox_send(workers[burst->outbox.mails[i].to].mailbox, burst->outbox.mails[i].mail));
-	serve_tick(w->rig.serve, &burst->now, 4);
-	reclaim_quiescent();
+	crew_end_round(w->member, 4);
 	return n;
 }
 
@@ -124,7 +113,7 @@ run_round(struct worker *w, const struct template *t, const uint32_t *keys, uint
 static void
 end_phase(struct worker *w, uint32_t phases)
 {
-	while (w->rig.serve->mails.out > 0)
+	while (w->rig->serve->mails.out > 0)
 		run_round(w, &w->set, NULL, 0);
 	phases_ended++;
 	while (phases_ended < phases * options.workers)
@@ -158,10 +147,10 @@ preload(struct worker *w)
 static double
 run_load(struct worker *w, enum load load, double seconds)
 {
-	const struct now *now = &w->rig.burst.now;
+	const struct now *now = &w->rig->burst.now;
 	uint64_t begun_ns, before = w->succeeded, turn = 0;
 
-	rig_now(&w->rig.burst.now);
+	rig_now(&w->rig->burst.now);
 	for (begun_ns = now->mono_ns; (double)(now->mono_ns - begun_ns) < seconds * 1e9;) {
 		if (load == LOAD_SET || (load == LOAD_MIXED && ++turn % 10 == 0))
 			w->position += run_round(w, &w->set, w->own_keys + w->position, BURST_MAX);
@@ -176,24 +165,12 @@ run_load(struct worker *w, enum load load, double seconds)
 	return (double)(w->succeeded - before) * 1e9 / (double)(now->mono_ns - begun_ns);
 }
 
-static void
-allow_cpus(uint32_t first, uint32_t count)
-{
-	cpu_set_t cpus;
-
-	CPU_ZERO(&cpus);
-	for (uint32_t cpu = first; cpu < first + count; cpu++)
-		CPU_SET(cpu, &cpus);
-	if (sched_setaffinity(0, sizeof cpus, &cpus) != 0)
-		rig_fail("needs CPUs 0 and 1");
-}
-
 static void *
 worker_main(void *argument)
 {
 	struct worker *w = argument;
 
-	allow_cpus(options.first_cpu + w->index, 1);
+	crew_allow_cpus(options.first_cpu + w->index, 1);
 	reclaim_register();
 	preload(w);
 	end_phase(w, 1);
@@ -216,17 +193,12 @@ start_worker(struct worker *w, struct store *store)
 	const struct net_config net = { .mac = { 2, 0, 0, 0, 0, 1 }, .ipv4 = { 10, 9, 0, 1 },
 		.tx_checksum_offload = true, .port_count = 1,
 		.ports = { { .port = PORT, .service = SERVICE_NATIVE } } };
-	struct error error;
 
 	w->index = (uint32_t)(w - workers);
-	w->rig.config.worker = w->index;
-	for (uint32_t i = 0; i < options.workers; i++)
-		w->rig.config.all_counters[i] = &workers[i].rig.counters;
-	rig_start_serve(&w->rig, store);
-	net_init(&w->net, &net, &w->rig.counters);
-	w->mailbox = mailbox_create(w->index ? "second" : "first", 4 * MAILS_MAX, &error);
-	if (!w->mailbox)
-		rig_fail(error.text);
+	w->member = &members[w->index];
+	w->rig = &w->member->rig;
+	crew_start(members, w->index, store);
+	net_init(&w->net, &net, &w->rig->counters);
 	CHECK(template_init(&w->get, &link, 1 + w->index, OP_GET, 1, VALUE_LEN));
 	CHECK(template_init(&w->set, &link, 1 + w->index, OP_SET, 1, VALUE_LEN));
 	w->any_keys = trace_create(options.keys, 0, 1 + w->index);
@@ -273,7 +245,7 @@ main(int argc, char **argv)
 
 	parse_options(argc, argv);
 	rig_start_eal("bench_workers", options.huge);
-	allow_cpus(0, WORKERS_MAX); /* for the thread of the grace periods */
+	crew_allow_cpus(0, WORKERS_MAX); /* for the thread of the grace periods */
 	config = rig_store_config(options.keys, VALUE_LEN);
 	config.shard_count = options.workers;
 	config.one_writer = options.one_writer;

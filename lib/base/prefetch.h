@@ -8,6 +8,9 @@
 #ifndef BASE_PREFETCH_H
 #define BASE_PREFETCH_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 static inline __attribute__((always_inline)) void
 prefetch_read(const void *address)
 {
@@ -20,6 +23,20 @@ prefetch_write(const void *address)
 {
 	__builtin_prefetch(address, 1);
 	__asm__ volatile("" : :);
+}
+
+static inline __attribute__((always_inline)) void
+prefetch_read_all(const void *address, size_t len)
+{
+	for (uintptr_t at = (uintptr_t)address & ~(uintptr_t)63; at < (uintptr_t)address + len; at += 64)
+		prefetch_read((const void *)at);
+}
+
+static inline __attribute__((always_inline)) void
+prefetch_write_all(const void *address, size_t len)
+{
+	for (uintptr_t at = (uintptr_t)address & ~(uintptr_t)63; at < (uintptr_t)address + len; at += 64)
+		prefetch_write((const void *)at);
 }
 
 #endif

@@ -207,6 +207,12 @@ bool mailbox_send(struct mailbox *mailbox, void *mail); /* false: full; wakes a 
 void mailbox_kick(struct mailbox *mailbox);              /* ends the present or the next sleep, without mail */
 /* Returns how many went in, from the first on; one wake-up for all. */
 uint32_t mailbox_send_many(struct mailbox *mailbox, void *const *mails, uint32_t n);
+/*
+ * Sends the outbox's mail number `first`, together with those behind it that go to the same mailbox, which must have
+ * room. Returns how many that were.
+ */
+struct outbox;
+uint32_t mailbox_post(struct mailbox *mailbox, const struct outbox *outbox, uint32_t first);
 uint32_t mailbox_receive(struct mailbox *mailbox, void **mails, uint32_t n); /* its owner's thread only */
 /*
  * Whoever sleeps on `bell` wakes for mail in this one too. Before any thread sends to it;

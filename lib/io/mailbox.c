@@ -10,6 +10,7 @@
 #include <rte_ring.h>
 
 #include "base/check.h"
+#include "base/mail.h"
 #include "io/port.h"
 
 struct mailbox {
@@ -120,6 +121,18 @@ mailbox_send_many(struct mailbox *mailbox, void *const *mails, uint32_t n)
 	if (sent)
 		wake_sleeper(mailbox->bell);
 	return sent;
+}
+
+uint32_t
+mailbox_post(struct mailbox *mailbox, const struct outbox *outbox, uint32_t first)
+{
+	void *mails[BURST_MAX];
+	uint32_t count = 0;
+
+	for (uint32_t i = first; i < outbox->count && count < BURST_MAX && outbox->mails[i].to == outbox->mails[first].to;)
+		mails[count++] = outbox->mails[i++].mail;
+	CHECK(mailbox_send_many(mailbox, mails, count) == count);
+	return count;
 }
 
 uint32_t

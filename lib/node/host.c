@@ -1,6 +1,22 @@
 #include "node/host.h"
 
+#include "base/prefetch.h"
+#include "serve/ask.h"
 #include "serve/job_queue.h"
+
+/* Each step needs what the one before has loaded, so the misses of all mails overlap three times. */
+void
+host_prefetch(struct mail *const *mails, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		prefetch_write_all(mails[i], offsetof(struct mail, key));
+	for (uint32_t i = 0; i < count; i++)
+		if (mails[i]->ask)
+			prefetch_read_all(mails[i]->ask, sizeof(struct ask));
+	for (uint32_t i = 0; i < count; i++)
+		if (mails[i]->ask)
+			ask_prefetch(mails[i]);
+}
 
 bool
 host_accept(struct serve *serve, struct burst *burst, struct counters *counters, struct mail *mail)
@@ -13,7 +29,7 @@ host_accept(struct serve *serve, struct burst *burst, struct counters *counters,
 	}
 	if (mail->service == SERVICE_COPY)
 		return !job_queue_offer(serve, &burst->now, mail);
-	spare = spares_take(&burst->spares);
+	spare = mail->ask ? &burst->no_packet : spares_take(&burst->spares);
 	if (!spare) {
 		counters_bump(&counters->drops[DROP_NO_SPARE], 1);
 		mail->done = true;

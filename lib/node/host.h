@@ -43,6 +43,9 @@ host_core_is_due(struct host *host, bool worker_was_idle)
 	return true;
 }
 
+/* Starts to load what other threads have written into these mails. Call before host_accept(). */
+void host_prefetch(struct mail *const *mails, uint32_t count);
+
 /*
  * Adds a mail to the burst that is about to be parsed, which has its `now`. False: the mail is finished already, and
  * the caller sends it to mail->home. That is the case for a job of replication, and when no packet is left to answer

@@ -8,6 +8,7 @@
  *   requests are meant. Who runs one writes responses[i], and pins the item its value stands in or copies it into the
  *   mail's reply. The home worker lets go of the mail as soon as it is home, of all else when it has composed the replies.
  *   For another node's requests the control core has asks of its own (forward/forward.h), which its workers run likewise.
+ *   The requests of native frames travel in an ask too (serve/transfer.h).
  *   Answers that wait for a commit are kept in an ask as well, though nobody is asked (serve/commit_wait.h).
  * Threads: requests are written before the mails are sent and read-only until all are home; responses[i] belongs to who has the
  *   mail that names i. The mailboxes' release/acquire hands them over.
@@ -65,6 +66,7 @@ struct ask {
 	uint64_t forwarded_ns;     /* when the control core first had it, by that core's clock; 0: never */
 	uint8_t repeats;           /* how often that was done */
 	bool abandoned;            /* the connection is gone, and has left what follows */
+	uint16_t boot;             /* as in struct frame */
 	uint8_t service;           /* the pass's protocol */
 	uint8_t *bytes;            /* the pass's input; NULL: empty */
 	struct stream_state state;

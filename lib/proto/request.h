@@ -89,6 +89,7 @@ enum request_flag {
 	REQUEST_AT_REPLICA = 1 << 23,    /* serve: this replica answers it in this burst, with `item` */
 	REQUEST_FOR_LEADER = 1 << 24,    /* serve: this replica does not answer it */
 	REQUEST_AFTER = 1 << 25, /* with ONCE: only after the client's write number `sequence - after` (serve/pipeline.h) */
+	REQUEST_HAS_DIGEST = 1 << 26, /* serve: the worker that has received it has computed `digest` */
 };
 
 /* What protocols over streams ask beyond request_flag; `options` is only read of operations other than a plain GET. */

@@ -91,6 +91,16 @@ go_to_leader(struct walk *walk, const struct ring_snapshot *ring, uint32_t index
 	return position != RING_NOBODY;
 }
 
+/* The cursor of one writer has only the low bits of its index. */
+static void
+complete_leader(struct walk *walk, const struct ring_snapshot *ring)
+{
+	struct walk at_leader = *walk;
+
+	if (go_to_leader(&at_leader, ring, walk->member) && (at_leader.member & LEADER_MASK) == walk->member)
+		*walk = at_leader;
+}
+
 void
 walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_scope scope, struct request *request)
 {
@@ -102,8 +112,8 @@ walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_scope sc
 	request->handle = walk_position(walk);
 	if (!ring)
 		return;
-	if (walk->has_one_writer) /* a cursor has only a part of its index, and the epoch shows any change */
-		go_to_leader(walk, ring, 0);
+	if (walk->has_one_writer)
+		complete_leader(walk, ring);
 	if (!walk->started) {
 		walk->started = true;
 		walk->epoch = ring->topology.epoch & EPOCH_MASK;

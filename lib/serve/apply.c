@@ -153,7 +153,7 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 				.number = page_key_number(change->key) };
 		} else if (change_is_write(change->kind)) {
 			*digest = store_digest(serve->config.store, change->key);
-			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
+			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker, false };
 			shard_prefetch_apply(serve->shard, *digest, change->slot);
 			if (batch->is_load)
 				shard_load_prefetch(serve->shard, *digest);

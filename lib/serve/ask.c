@@ -4,6 +4,7 @@
 #include "base/mutation.h"
 #include "proto/step.h"
 #include "serve/ask_plan.h"
+#include "serve/batch.h"
 #include "serve/body.h"
 #include "serve/flush.h"
 #include "serve/level.h"
@@ -81,9 +82,13 @@ mail_plan(struct serve *serve, struct burst *burst, struct ask *ask, const struc
 		return false;
 	for (uint64_t left = plan->nobody; left != 0; left &= left - 1)
 		answer(ask, left & -left, plan->status[__builtin_ctzll(left)]);
-	for (uint32_t w = 0; w < serve->config.worker_count; w++)
-		if (plan->at[w] != 0)
-			send_mail(serve, burst, ask, plan->at[w], w);
+	if (plan->workers != 0) {
+		digest_keys(serve->config.store, ask->requests, ask->count);
+		for (uint32_t i = 0; i < ask->count; i++)
+			ask->requests[i].flags |= REQUEST_HAS_DIGEST;
+	}
+	for (uint32_t left = plan->workers; left != 0; left &= left - 1)
+		send_mail(serve, burst, ask, plan->at[__builtin_ctz(left)], (uint32_t)__builtin_ctz(left));
 	if (plan->core != 0)
 		send_mail(serve, burst, ask, plan->core, MAIL_CORE);
 	return true;
@@ -746,15 +751,48 @@ ask_release(struct serve *serve, struct ask *ask)
 
 /* --- where asked ------------------------------------------------------------------------------- */
 
+/* The range of requests that has those of the mail. */
+static uint32_t
+span_of(const struct mail *mail, uint32_t *first)
+{
+	*first = mail->ops != 0 ? (uint32_t)__builtin_ctzll(mail->ops) : 0;
+	return mail->ops != 0 ? 64 - (uint32_t)__builtin_clzll(mail->ops) - *first : 0;
+}
+
+void
+ask_prefetch(const struct mail *mail)
+{
+	uint32_t first;
+	const uint32_t count = span_of(mail, &first);
+
+	if (mail->done)
+		prefetch_read_all(mail->ask->responses + first, count * sizeof(struct response));
+	else
+		prefetch_read_all(mail->ask->requests + first, count * sizeof(struct request));
+}
+
+void
+ask_prefetch_answers(const struct mail *mail)
+{
+	uint32_t first;
+	const uint32_t count = span_of(mail, &first);
+
+	prefetch_write_all(mail->ask->responses + first, count * sizeof(struct response));
+}
+
 void
 ask_parse(struct burst *burst, struct frame *frame)
 {
 	const struct mail *mail = frame->datagram->mail;
 	struct request *requests = burst->requests + frame->first;
 
+	frame->boot = mail->ask->boot;
 	frame->count = 0;
-	for (uint64_t left = mail->ops; left != 0; left &= left - 1)
-		requests[frame->count++] = mail->ask->requests[__builtin_ctzll(left)];
+	for (uint64_t left = mail->ops; left != 0; left &= left - 1) {
+		const struct request *request = &mail->ask->requests[__builtin_ctzll(left)];
+
+		requests[frame->count++] = *request;
+	}
 }
 
 /* The response outlives the burst: its value is pinned, or copied. */

@@ -82,8 +82,12 @@ void ask_finish(struct serve *serve, struct burst *burst, struct ask *ask) ON_WO
 
 /* Where asked. */
 
+/* Starts to load the requests that a mail names, or their responses if it is done. */
+void ask_prefetch(const struct mail *mail);
 /* Puts the requests that the frame's mail names behind the burst's. */
 void ask_parse(struct burst *burst, struct frame *frame);
+/* Starts to load the memory that ask_answer() will write. */
+void ask_prefetch_answers(const struct mail *mail);
 /* Writes the responses of the frame's requests into the ask. */
 void ask_answer(struct burst *burst, const struct frame *frame);
 

@@ -30,6 +30,18 @@ doubts(const struct request *request)
 	return op_has_key(request->op) ? bit_of(request->digest) : UINT64_MAX;
 }
 
+/* The text of a request that another worker has received is in that worker's cache. */
+static inline void
+prefetch_text(const struct request *request)
+{
+	enum { VALUE_LEN_PREFETCHED = 256 }; /* the hardware sees longer copies coming */
+
+	prefetch_read(request->key.data);
+	if (!op_is_read(request->op))
+		prefetch_read_all(request->value.data,
+		    request->value.len < VALUE_LEN_PREFETCHED ? request->value.len : VALUE_LEN_PREFETCHED);
+}
+
 /* Sets the digests of the requests that have a key. Flattened, because a call costs a GET 1 % more instructions. */
 static inline void __attribute__((flatten))
 digest_keys(const struct store *store, struct request *requests, uint32_t n)
@@ -37,6 +49,10 @@ digest_keys(const struct store *store, struct request *requests, uint32_t n)
 	for (struct request *at = requests, *end = requests + n; at < end;) {
 		uint64_t digests[4];
 
+		if (at->flags & REQUEST_HAS_DIGEST) {
+			prefetch_text(at++);
+			continue;
+		}
 		if (end - at >= 4 && op_has_key(at[0].op) && op_has_key(at[1].op) && op_has_key(at[2].op) &&
 		    op_has_key(at[3].op)) {
 			store_digest_four(store, (struct view[]){ at[0].key, at[1].key, at[2].key, at[3].key },

@@ -126,7 +126,7 @@ remove_old_value(struct serve *serve, const struct now *now, const struct reques
 	uint64_t digest = store_digest(serve->config.store, key), written = shard_written(serve->shard);
 
 	/* The removal is a write, which would cost a frozen slot its eligible replicas. */
-	if (level_is_frozen(serve, request->slot) && level_refuses(serve, now, NULL, request, response)) {
+	if (level_is_frozen(serve, request->slot) && level_refuses(serve, now, request, response)) {
 		response->value = view_of(NULL, 0); /* the names are in scratch memory, which serve_run() reuses */
 		return;
 	}

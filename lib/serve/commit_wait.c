@@ -305,18 +305,9 @@ answered_here(const struct burst *burst, const struct frame *frame)
 	return ops;
 }
 
-/* Whether the mail only carried a native frame, which is answered from here. Other mails take the answers home. */
-static bool
-is_carrier(const struct mail *mail)
-{
-	return mail->service == SERVICE_NATIVE && !mail_keeps_reply(mail) && mail->asks == 0 &&
-	    mail->budget != MAIL_PAUSED;
-}
-
 static ON_WORKER struct ask *
 hold_datagram(struct serve *serve, struct burst *burst, const struct frame *frame, struct datagram *copy)
 {
-	struct mail *mail = frame->datagram->mail;
 	struct ask *ask = ask_take(&serve->commit_wait->blocks,
 	    view_of(frame->datagram->payload, frame->datagram->payload_len), burst->requests + frame->first,
 	    frame->count);
@@ -327,10 +318,6 @@ hold_datagram(struct serve *serve, struct burst *burst, const struct frame *fram
 	*copy = *frame->datagram;
 	copy->payload = ask->bytes;
 	frame->datagram->pkt->disposition = PKT_DONE;
-	if (mail && is_carrier(mail)) {
-		copy->mail = NULL;
-		serve_send_home(serve, burst, mail);
-	}
 	return ask;
 }
 

@@ -8,13 +8,6 @@
 #include "serve/replica_read.h"
 #include "serve/route.h"
 
-static void
-pass_key(const struct frame *frame, struct mail *mail)
-{
-	if (frame->authenticated)
-		mail->key = frame->key;
-}
-
 /* A datagram whose requests are being routed in a cluster. */
 struct parcel {
 	struct serve *serve;
@@ -41,6 +34,8 @@ refuse_request(const struct parcel *parcel, struct request *request, enum op_sta
 	} else if (parcel->frame->service == SERVICE_NATIVE) {
 		request->op = OP_NONE;
 		request->local = status == OP_STATUS_NOT_JOINED ? OP_STATUS_BUSY_NO_TABLE : (uint8_t)status;
+		if (status == OP_STATUS_STALE_EPOCH && mail && mail_is_transfer(mail)) /* its client sends it again */
+			request->local = OP_STATUS_BUSY_SLOTS_MOVING;
 	} else {
 		request->op = OP_ANSWERED;
 		respond(&parcel->burst->responses[request - parcel->burst->requests], status);
@@ -100,8 +95,9 @@ send_native(const struct parcel *parcel)
 			outbox_add(&parcel->burst->outbox, mail, MAIL_CORE);
 	}
 	mail->cookie = frame->cookie;
-	pass_key(frame, mail);
-	timing_pass_on(parcel->frame, mail, parcel->away);
+	if (frame->authenticated)
+		mail->key = frame->key;
+	timing_pass_on(parcel->frame, &mail->stamp, parcel->away);
 	mail->flush_epoch = parcel->here != 0 ? parcel->serve->ring->snapshot.topology.epoch : 0;
 	count_sent(parcel);
 	for (uint32_t i = 0; i < frame->count; i++) {
@@ -277,22 +273,14 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 
 /* --- to another worker ----------------------------------------------------------------------------- */
 
-/* Copies the frame once for each worker, and marks the request to run there. Returns false if no mail is free. */
-static bool
+/* Returns false if no mail is free. */
+static ON_WORKER bool
 hand_over_native(struct serve *serve, struct hand_over *over, struct frame *frame, struct request *request, uint32_t to)
 {
-	if (!(over->workers & 1u << to)) {
-		struct mail *mail = mail_take(&serve->mails, frame->datagram);
-
-		if (!mail)
-			return false;
-		pass_key(frame, mail);
-		over->workers |= 1u << to;
-		over->mails[to] = mail;
-		outbox_add(&over->burst->outbox, mail, to);
-	}
-	over->mails[to]->ops |= 1ull << request->index;
-	timing_pass_on(frame, over->mails[to], 1ull << request->index);
+	if (!(over->workers & 1u << to) && !transfer_begin_part(serve, over->burst, frame, to))
+		return false;
+	over->workers |= 1u << to;
+	transfer_add(serve, frame, request, to);
 	request->flags |= REQUEST_FOREIGN;
 	return true;
 }

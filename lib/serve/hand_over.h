@@ -2,9 +2,9 @@
  * hand_over.h - sends the requests of datagrams to the worker or node that executes them.
  *
  * Purpose: carries out the decision of route.h in the way that the datagram's protocol needs. Connections use ask.h.
- *   Native: the frame is copied into one mail for each worker that executes a part of it, and into one for the control
- *   core, which asks the other nodes. A mail marks its requests. Each result carries its request's index, so answers
- *   need no merging. Another worker answers the client itself; other nodes' answers return in the mail.
+ *   Native: requests for a worker join its transfer (transfer.h). For other nodes, the frame is copied into a mail to
+ *   the control core, which marks their requests and returns with their answers. Each result carries its request's
+ *   index, so answers need no merging.
  *   memcached: the answers form one ordered text, so the datagram travels as a whole, with the text so far. It goes to
  *   other nodes before any of it is run here, and takes their answers from its mail when it returns.
  *   A flush goes to the other nodes and also runs here.
@@ -19,11 +19,10 @@
 /* In a cluster, before a burst is run: takes out the requests for other nodes, and those that are refused. */
 void hand_over_burst(struct serve *serve, struct burst *burst) ON_WORKER;
 
-/* Mails of one native frame to other workers. */
+/* The state of one frame. */
 struct hand_over {
 	struct burst *burst;
-	uint32_t workers; /* bit w: mails[w] is set */
-	struct mail *mails[WORKER_MAX];
+	uint32_t workers; /* bit w: the frame has a part in the transfer to that worker */
 };
 
 /*

@@ -68,7 +68,8 @@ is_unchanged(const struct serve *serve, const struct burst *burst, uint32_t from
 			if (!reads_other_shard(serve, read))
 				continue;
 			responses[n] = &burst->responses[from];
-			lookups[n++] = (struct lookup){ read->key, read->digest, serve_owner(serve, read->slot) };
+			lookups[n++] =
+			    (struct lookup){ read->key, read->digest, serve_owner(serve, read->slot), false };
 		}
 		if (n > 0 && store_find(serve->config.store, &burst->now, lookups, n, items, &expired) != 0)
 			return false;

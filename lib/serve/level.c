@@ -46,10 +46,10 @@ needs_level_check(const struct request *request)
 }
 
 static ON_WORKER void
-release_value(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request)
+release_value(struct serve *serve, const struct now *now, const struct request *request)
 {
 	struct upload *upload =
-	    request->op == OP_UPLOAD_COMMIT ? upload_find(&serve->uploads, now, frame->client, request->handle) : NULL;
+	    request->op == OP_UPLOAD_COMMIT ? upload_find(&serve->uploads, now, request->client, request->handle) : NULL;
 
 	if (upload)
 		shard_give(serve->shard, upload_end(&serve->uploads, upload));
@@ -58,8 +58,7 @@ release_value(struct serve *serve, const struct now *now, const struct frame *fr
 }
 
 bool
-level_refuses(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
-    struct response *response)
+level_refuses(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	const struct serve_ring *ring = serve->ring;
 	enum level level = request_level(request);
@@ -68,7 +67,7 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 	if (!needs_level_check(request))
 		return false;
 	if (serve->refuses_writes || !durable_admit(serve, request)) {
-		release_value(serve, now, frame, request);
+		release_value(serve, now, request);
 		respond(response, serve->refuses_writes ? OP_STATUS_DISK_FAILED : OP_STATUS_NO_DURABILITY);
 		return true;
 	}
@@ -80,7 +79,7 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 		too_few = level_synced(ring, request->slot) < level_wants(level, ring->snapshot.topology.replication);
 	if (!too_few)
 		return false;
-	release_value(serve, now, frame, request);
+	release_value(serve, now, request);
 	refuse_for_level(serve, request->slot, level == LEVEL_DEFAULT ? (enum level)ring->write_level : level,
 	    response);
 	return true;

@@ -24,7 +24,7 @@
  * Whether a write's slot has too few replicas in sync, the log has failed, or the write is durable and there is no log
  * (durable.h). If so, sets *response and frees the request's item or upload. `frame` is needed only for an upload.
  */
-bool level_refuses(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
+bool level_refuses(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;
 
 /* Whether a slot has an eligible replica, so that no write may be acknowledged in it (replication/eligible.c). */

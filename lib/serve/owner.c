@@ -11,11 +11,9 @@
 #include "serve/write.h"
 
 static ON_WORKER void __attribute__((noinline))
-begin(struct serve *serve, const struct now *now, const struct frame *frame,
-    const struct request *request, struct response *response)
+begin(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	uint64_t sequence = frame->sequence + request->index;
-	struct upload *upload = upload_begun(&serve->uploads, frame->client, sequence);
+	struct upload *upload = upload_begun(&serve->uploads, request->client, request->sequence);
 	struct item *item;
 
 	if (!upload) {
@@ -33,7 +31,7 @@ begin(struct serve *serve, const struct now *now, const struct frame *frame,
 		}
 		item_set_client_flags(item, request->client_flags);
 		item_set_expiry_ms(item, request->expiry_ms);
-		upload = upload_begin(&serve->uploads, now, frame->client, sequence, request->digest, item);
+		upload = upload_begin(&serve->uploads, now, request->client, request->sequence, request->digest, item);
 		sample_upload(serve, now, request);
 	}
 	respond(response, OP_STATUS_OK);
@@ -79,10 +77,9 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 
 /* CHUNK, COMMIT and ABORT. */
 static ON_WORKER void __attribute__((noinline))
-go_on(struct serve *serve, const struct now *now, const struct frame *frame,
-    const struct request *request, struct response *response)
+go_on(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	struct upload *upload = upload_find(&serve->uploads, now, frame->client, request->handle);
+	struct upload *upload = upload_find(&serve->uploads, now, request->client, request->handle);
 
 	if (!upload) {
 		respond(response, OP_STATUS_UPLOAD_UNKNOWN);
@@ -127,16 +124,15 @@ write_in_doubt(struct serve *serve, const struct now *now, const struct request 
 }
 
 static ON_WORKER void
-execute(struct serve *serve, const struct now *now, const struct frame *frame,
-    const struct request *request, struct response *response)
+execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	if (__builtin_expect(serve->strict || (request->flags & (REQUEST_LEVEL | REQUEST_DURABLE)), 0) &&
-	    level_refuses(serve, now, frame, request, response))
+	    level_refuses(serve, now, request, response))
 		return;
 	if (request->op == OP_UPLOAD_BEGIN)
-		begin(serve, now, frame, request, response);
+		begin(serve, now, request, response);
 	else if (op_is_upload(request->op))
-		go_on(serve, now, frame, request, response);
+		go_on(serve, now, request, response);
 	else if (__builtin_expect(request->flags & REQUEST_PAGED, 0))
 		write_pages(serve, now, request, response);
 	else if (__builtin_expect(serve->commit_wait == NULL, 1))
@@ -234,7 +230,7 @@ replay(struct serve *serve, const struct now *now, const struct frame *frame, co
 	if (request->op == OP_GUARD) {
 		replay_guard(request, result, response);
 		if (MUTATED(&serve->config, GUARDS_JUDGE_AGAIN))
-			execute(serve, now, frame, request, response);
+			execute(serve, now, request, response);
 		return;
 	}
 	serve_count(serve, COUNTER_ONCE_REPLAYED);
@@ -310,7 +306,7 @@ execute_once(struct serve *serve, const struct now *now, const struct frame *fra
 	uint64_t written = shard_written(serve->shard);
 	struct once_result result;
 
-	execute(serve, now, frame, request, response);
+	execute(serve, now, request, response);
 	if (!is_final(response->status) || (request->op == OP_GUARD && response->status == OP_STATUS_OK))
 		return; /* what a guard lets through is remembered when it has been executed */
 	result = (struct once_result){ response->has_item ? response->version : 0, response->number, response->status };
@@ -373,7 +369,7 @@ owner_execute(struct serve *serve, const struct now *now, const struct frame *fr
 			break;
 		}
 		if (!(request->flags & REQUEST_ONCE))
-			execute(serve, now, frame, request, response);
+			execute(serve, now, request, response);
 		else if (!is_of_another_boot(serve, frame, request, response))
 			execute_once(serve, now, frame, request, response);
 		return;

@@ -186,7 +186,7 @@ route_of(const struct serve *serve, enum route_asker asker, struct request *requ
 
 	if (serve->config.ring)
 		route = route_node(serve, asker, request);
-	else if (op_has_key(request->op))
+	else if (op_has_key(request->op) && !serve_has_one_writer(serve)) /* there any slot leads to worker 0 */
 		route_find_slot(request);
 	else if (request->op == OP_FLUSH && serve_has_one_writer(serve))
 		return route_to_worker(0); /* so that it cannot fall into a transaction */

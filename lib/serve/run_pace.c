@@ -89,6 +89,8 @@ begin_mail(struct run *run, struct mail *mail)
 	struct budget_slice slice;
 
 	run->from += mail->first_op;
+	if (mail->ask)
+		ask_prefetch_answers(mail);
 	if (run->frame->travels)
 		return;
 	if (run->frame->service != SERVICE_MEMCACHED)

@@ -90,7 +90,8 @@ serve_create(const struct serve_config *config, struct error *error)
 	serve->once = once_create(seed_of(config, 1));
 	if (!serve->once)
 		goto no_once;
-	if (!create_sessions(serve, config) || !streams_init(&serve->streams, config->connections_max))
+	if (!transfers_init(&serve->transfers) || !create_sessions(serve, config) ||
+	    !streams_init(&serve->streams, config->connections_max))
 		goto no_streams;
 	serve->insight = config->relays ? config->relays->insight : insight_create(config->worker_count);
 	if (!serve->insight || !facts_init(&serve->facts, config, serve->insight))
@@ -133,6 +134,7 @@ no_facts:
 		insight_destroy(serve->insight);
 	free(serve->streams.table);
 no_streams:
+	transfers_deinit(&serve->transfers);
 	sessions_destroy(serve->sessions);
 	once_destroy(serve->once);
 no_once:
@@ -160,6 +162,7 @@ serve_destroy(struct serve *serve)
 	facts_deinit(&serve->facts);
 	if (!serve->config.relays)
 		insight_destroy(serve->insight);
+	transfers_deinit(&serve->transfers);
 	uploads_deinit(&serve->uploads);
 	seen_clear(&serve->restaged);
 	seen_clear(&serve->doubts.keys);
@@ -176,7 +179,9 @@ serve_home(struct serve *serve, struct burst *burst, struct mail *mail)
 	/* A flush is executed here, and the last burst's table may be outdated. */
 	if (mail->ask && serve->config.ring)
 		serve_see_table(serve, &burst->now);
-	if (mail->ask)
+	if (mail_is_transfer(mail))
+		transfer_home(serve, mail);
+	else if (mail->ask)
 		ask_home(serve, burst, mail);
 	else if (mail->answered)
 		burst->answered[burst->answered_count++] = mail;
@@ -297,7 +302,7 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		hoards_tick(serve, now);
 	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
 		return long_step_tick(serve, now); /* nothing else may change the shard */
-	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first;
+	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first || serve->transfers.home.first;
 	if (__builtin_expect(serve->commit_wait != NULL, 0) && shard_evict_for_group(serve->shard, now, steps)) {
 		progress_note_own(store_progress(serve->config.store));
 		is_due = true;

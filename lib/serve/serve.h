@@ -188,6 +188,7 @@ struct burst {
 	struct response *responses;
 	uint32_t request_count;
 	struct spares spares;
+	struct pkt no_packet;     /* of the mails with an ask, which are never answered in one */
 	struct reply *replies; /* BURST_MAX + SPARE_MAX */
 	uint32_t reply_count;
 	struct mail *answered[BURST_MAX]; /* mails come home with other nodes' response frames */

@@ -25,14 +25,14 @@ compose(struct serve *serve, struct burst *burst, struct frame *frame, struct un
 
 	if (frame->travels && frame->service != SERVICE_MEMCACHED)
 		return 0;
-	if (frame->service == SERVICE_ASK) {
+	if (mail && mail->ask) {
 		ask_answer(burst, frame);
 		return 0;
 	}
 	if (frame->service == SERVICE_MEMCACHED)
 		return memcached_compose(frame, requests, responses, &burst->now, &burst->spares,
 		    &serve->facts.facts.refusals, replies);
-	if (!mail || !mail_keeps_reply(mail)) {
+	if (!mail) { /* otherwise the process itself has asked, and the reply stays in the mail */
 		context.refer_min = serve->config.refer_min;
 		context.refusals = &serve->facts.facts.refusals;
 	}
@@ -64,7 +64,9 @@ void
 serve_send_home(struct serve *serve, struct burst *burst, struct mail *mail)
 {
 	mail->done = true;
-	if (mail->ask && mail->home == serve->config.worker)
+	if (mail_is_transfer(mail) && mail->home == serve->config.worker)
+		transfer_home(serve, mail);
+	else if (mail->ask && mail->home == serve->config.worker)
 		ask_home(serve, burst, mail);
 	else if (mail->home == serve->config.worker)
 		mail_give(&serve->mails, mail);
@@ -88,12 +90,12 @@ settle_mail(struct serve *serve, struct burst *burst, struct frame *frame)
 	struct mail *mail = frame->datagram->mail;
 
 	if (__builtin_expect(mail->budget == MAIL_PAUSED, 0)) {
-		timing_pass_on(frame, mail, UINT64_MAX);
+		timing_pass_on(frame, &mail->stamp, UINT64_MAX);
 		budget_queue_mail(serve, burst, frame);
 		return;
 	}
 	if (frame->travels) {
-		timing_pass_on(frame, mail, UINT64_MAX);
+		timing_pass_on(frame, &mail->stamp, UINT64_MAX);
 		mail->asks = 0;
 		outbox_add(&burst->outbox, mail, frame->travel_to);
 		return;
@@ -219,4 +221,6 @@ serve_compose(struct serve *serve, struct burst *burst)
 	for (uint32_t i = 0; i < burst->answered_count; i++)
 		send_answered(serve, burst, burst->answered[i]);
 	burst->answered_count = 0;
+	if (__builtin_expect(serve->transfers.count > 0, 0))
+		transfers_end_burst(serve, burst);
 }

@@ -61,6 +61,12 @@ parse(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct datagram *datagram = frame->datagram;
 
+	if (__builtin_expect(datagram->mail != NULL, 0) && datagram->mail->ask) {
+		ask_parse(burst, frame);
+		if (__builtin_expect(serve->tracks.remote_watch != 0, 0) && datagram->mail->home == MAIL_HOME_CORE)
+			track_foreign(serve, burst->requests + frame->first, frame->count);
+		return true;
+	}
 	/* A mail has the frame as its home worker has opened it. */
 	if (datagram->service == SERVICE_NATIVE && __builtin_expect(serve->sessions != NULL, 0) && !datagram->mail &&
 	    sealed_is_claimed(datagram->payload, datagram->payload_len))
@@ -69,13 +75,6 @@ parse(struct serve *serve, struct burst *burst, struct frame *frame)
 		return parse_native(serve, burst, frame);
 	if (datagram->service == SERVICE_MEMCACHED)
 		return parse_memcached(serve, burst, frame);
-	if (datagram->service == SERVICE_ASK) {
-		frame->boot = 0;
-		ask_parse(burst, frame);
-		if (__builtin_expect(serve->tracks.remote_watch != 0, 0) && datagram->mail->home == MAIL_HOME_CORE)
-			track_foreign(serve, burst->requests + frame->first, frame->count);
-		return true;
-	}
 	return false; /* another stage answers it */
 }
 

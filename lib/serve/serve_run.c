@@ -84,7 +84,7 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		if (!prepare(run, request, &owner))
 			continue;
 		batch->places[wanted] = (uint8_t)i;
-		batch->lookups[wanted++] = (struct lookup){ request->key, request->digest, owner };
+		batch->lookups[wanted++] = (struct lookup){ request->key, request->digest, owner, request->op == OP_SET };
 	}
 	if (wanted == 0)
 		return;
@@ -93,7 +93,7 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		const struct item *item = batch->found[i];
 
 		batch->items[batch->places[i]] = item;
-		if (item && requests[batch->places[i]].op != OP_SET)
+		if (item)
 			prefetch_value(item);
 	}
 	if (shard_has_trees(run->serve->shard))
@@ -113,7 +113,7 @@ is_staged(const struct run *run, const struct request *request)
 static ON_WORKER const struct item *
 find_one(struct run *run, const struct request *request)
 {
-	struct lookup lookup = { request->key, request->digest, serve_owner(run->serve, request->slot) };
+	struct lookup lookup = { request->key, request->digest, serve_owner(run->serve, request->slot), false };
 	const struct item *item;
 	uint64_t expired = 0;
 

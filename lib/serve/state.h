@@ -38,6 +38,7 @@
 #include "serve/serve.h"
 #include "serve/stream.h"
 #include "serve/timing.h"
+#include "serve/transfer.h"
 #include "serve/upload.h"
 #include "serve/versions.h"
 #include "store/calendar.h"
@@ -81,6 +82,7 @@ struct serve {
 	struct streams streams;
 	struct facts facts;
 	struct asks asks;
+	struct transfers transfers;
 	struct budget budget;
 	struct numbers numbers;
 	struct timing timing;

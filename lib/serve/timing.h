@@ -55,13 +55,13 @@ timing_take_over(struct frame *frame, struct mail *mail)
 	mail->stamp = 0;
 }
 
-/* Moves the stamp to a mail if the sampled request is among the `ops` that the mail carries. */
+/* Moves the stamp to a mail or the like, if the sampled request is among the `ops` that this carries. */
 static inline void
-timing_pass_on(struct frame *frame, struct mail *mail, uint64_t ops)
+timing_pass_on(struct frame *frame, uint64_t *stamp, uint64_t ops)
 {
 	if (__builtin_expect(frame->stamp == 0, 1) || !(ops >> (frame->stamp & TIMING_FIELD_MASK) & 1))
 		return;
-	mail->stamp = frame->stamp;
+	*stamp = frame->stamp;
 	frame->stamp = 0;
 }
 

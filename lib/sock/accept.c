@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 enum {
+	WRITER_BUSY_PERCENT = 50,
 	ACCEPTS_MAX = 16,          /* from one listener in a round */
 	KEEPALIVE_IDLE_MAX_S = 32767, /* the kernel refuses more */
 };
@@ -89,17 +90,36 @@ sock_take_handovers(struct sock *sock)
 		adopt_connection(sock, &handovers[i]);
 }
 
+void
+sock_note_busy(struct sock *sock, uint8_t percent)
+{
+	atomic_store_explicit(&sock->group->busy_percent[sock->worker], percent, memory_order_relaxed);
+}
+
+/* The only writer bounds the whole node, and a connection's system calls cost it more than its writes. */
+static bool
+is_spared(const struct sock *sock)
+{
+	const uint8_t own = atomic_load_explicit(&sock->group->busy_percent[sock->worker], memory_order_relaxed);
+
+	for (uint32_t i = 0; sock->is_only_writer && own >= WRITER_BUSY_PERCENT && i < sock->group->workers; i++)
+		if (atomic_load_explicit(&sock->group->busy_percent[i], memory_order_relaxed) < own)
+			return true;
+	return false;
+}
+
 static void
 assign_to_worker(struct sock *sock, const struct sock_handover *handover)
 {
 	struct sock_group *group = sock->group;
+	const bool passes_on = is_spared(sock);
 	uint32_t worker = 0, lowest = UINT32_MAX, total = 0;
 
 	for (uint32_t i = 0; i < group->workers; i++) {
 		uint32_t load = atomic_load_explicit(&group->load[i], memory_order_relaxed);
 
 		total += load;
-		if (load < lowest) {
+		if (load < lowest && !(passes_on && i == sock->worker)) {
 			lowest = load;
 			worker = i;
 		}

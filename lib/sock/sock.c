@@ -66,6 +66,7 @@ sock_create(const struct sock_config *config, uint64_t now_ns, struct error *err
 		sock->limits = *config->limits;
 		sock->worker = config->worker;
 		sock->first_index = config->first_index;
+		sock->is_only_writer = config->is_only_writer;
 		sock->blocks = config->blocks;
 		sock->counters = config->counters;
 		sock->epoll = epoll_create1(EPOLL_CLOEXEC);

@@ -5,7 +5,8 @@
  *   (base/turn.h) come out, replies go in, and the tcp.* limits hold as they do there.
  * How: level-triggered epoll. A connection is read once a round into a buffer of the round, and only what the
  *   application leaves unread is copied. Replies are sent from the output queue, large values from their items.
- *   Worker 0 accepts, and passes each connection through a pipe to the worker that has the fewest.
+ *   Worker 0 accepts, and passes each connection through a pipe to the worker that has the fewest. If it is the
+ *   only writer, it takes none while it is busy and another worker is less so.
  * A round: sock_poll, sock_datagrams, sock_turns; the application; sock_reply, sock_apply.
  * Threads: a struct sock belongs to its worker. The group is created and destroyed on the main thread.
  * Memory: taken at creation. Input and output that wait are kept in the caller's blocks.
@@ -34,6 +35,7 @@ struct sock_config {
 	const struct tcp_config *limits; /* connections, sources, buffers and timeouts; copied */
 	struct blocks *blocks;
 	struct counters *counters;
+	bool is_only_writer;             /* it executes the writes of all workers */
 };
 
 struct sock;
@@ -48,6 +50,9 @@ uint32_t sock_poll(struct sock *sock, uint64_t now_ns);
 int sock_fd(const struct sock *sock);
 /* When there is work even if the descriptor is not readable; UINT64_MAX: never. */
 uint64_t sock_deadline(const struct sock *sock);
+
+/* The share of the recent time in which this worker has had work. */
+void sock_note_busy(struct sock *sock, uint8_t percent);
 
 /* As sock_udp_receive(), from all of this worker's sockets that sock_poll() found ready. */
 uint32_t sock_datagrams(struct sock *sock, struct spares *spares, struct datagram *datagrams, uint32_t first,

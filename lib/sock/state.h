@@ -79,6 +79,7 @@ struct sock_group {
 	uint32_t workers, descriptors;
 	int pipes[WORKER_MAX][2];          /* carry struct sock_handover to each worker */
 	_Atomic uint32_t load[WORKER_MAX]; /* connections of each worker, and those on their way to it */
+	_Atomic uint8_t busy_percent[WORKER_MAX];
 };
 
 /* The upper half of an epoll event's data. The lower half is an index. */
@@ -93,6 +94,7 @@ struct sock {
 	struct sock_group *group;
 	struct tcp_config limits;
 	uint32_t worker, first_index;
+	bool is_only_writer;
 	struct blocks *blocks;
 	struct counters *counters;
 	struct sock_udp *udp;

@@ -206,6 +206,8 @@ check_items(const struct shard *shard, const struct now *now, const struct looku
 		uint64_t position;
 
 		items[at] = NULL;
+		if (lookups[at].is_hint)
+			continue;
 		if (item && __builtin_expect(!item_has_key(item, lookups[at].key), 0))
 			item = keymap_find(shard->map, lookups[at].digest, lookups[at].key, &position);
 		if (!item)

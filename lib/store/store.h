@@ -99,6 +99,7 @@ struct lookup {
 	struct view key;
 	uint64_t digest;
 	uint32_t shard;
+	bool is_hint; /* only its cache lines are wanted, so nobody waits for the item, and it counts as missing */
 };
 
 /*

@@ -488,7 +488,7 @@ static void *
 search_beside_a_page(void *argument)
 {
 	struct collision *collision = argument;
-	const struct lookup lookup = { view_text("as long as a page key."), collision->digest, 0 };
+	const struct lookup lookup = { view_text("as long as a page key."), collision->digest, 0, false };
 	const struct now now = at_ms(0);
 	const struct item *item;
 	uint64_t expired;

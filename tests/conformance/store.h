@@ -461,7 +461,8 @@ keys_with_one_digest_stay_apart(void **state)
 	struct store *store = new_store(small_config);
 	struct shard *shard = store_shard(store, 0);
 	struct now now = at_ms(0);
-	struct lookup lookups[2] = { { view_text("first"), DIGEST, 0 }, { view_text("other"), DIGEST, 0 } };
+	struct lookup lookups[2] = { { view_text("first"), DIGEST, 0, false },
+		{ view_text("other"), DIGEST, 0, false } };
 	const struct item *items[2];
 	struct shard_stats stats;
 	uint64_t expired;

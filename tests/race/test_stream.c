@@ -1,9 +1,10 @@
 /*
- * Race test of connections (serve/stream.h): two workers on threads of their own, each with connections whose commands
- * name keys of both. Passes wait for the other worker, values are pinned there and read here, connections end
+ * Race test of connections (serve/stream.h): workers on threads of their own, each with connections whose commands
+ * name the keys of all. Passes wait for the other worker, values are pinned there and read here, connections end
  * while they wait. Run by the thread sanitizer.
  */
 #include <pthread.h>
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +21,7 @@
 #include "tests/support/lines.h"
 #include "tests/support/serving.h"
 
-enum { WORKERS = 2, CONNECTIONS = 12, KEYS = 8, SPARES = 64, TALKS = 2000, INPUT = 65536, VALUE = 6000 };
+enum { CONNECTIONS = 12, KEYS = 8, SPARES = 64, INPUT = 65536, VALUE = 6000 };
 
 /* A connection and its client, both on the worker's thread. */
 struct connected {
@@ -35,7 +36,7 @@ struct connected {
 struct worker {
 	uint32_t index;
 	struct serving s;
-	struct lane mail[WORKERS];
+	struct lane mail[WORKER_MAX];
 	struct blocks blocks;
 	struct turn turns[CONNECTIONS];
 	struct connected connections[CONNECTIONS];
@@ -45,8 +46,10 @@ struct worker {
 	pthread_t thread;
 };
 
+static uint32_t worker_count = 2, talks_max = 2000;
+static bool one_writer;
 static struct store *store;
-static struct worker *workers[WORKERS];
+static struct worker *workers[WORKER_MAX];
 static atomic_uint quiet;
 
 static struct now
@@ -149,13 +152,13 @@ act(struct worker *w, uint32_t index)
 	struct connected *c = &w->connections[index];
 
 	if (!c->open) {
-		if (w->talks < TALKS)
+		if (w->talks < talks_max)
 			open_connection(w, index);
 	} else if (c->waiting) {
 		listen(w, c);
 		if (c->waiting && prng_below(&w->prng, 200) == 0)
 			c->leaving = true;
-	} else if (w->talks < TALKS) {
+	} else if (w->talks < talks_max) {
 		w->talks++;
 		say(w, c);
 	} else {
@@ -223,9 +226,11 @@ poll_once(struct worker *w)
 
 	serving_begin(&w->s, now(), SPARES);
 	b->datagram_count = 0;
-	for (uint32_t from = 0; from < WORKERS; from++)
+	for (uint32_t from = 0; from < worker_count; from++)
 		while (b->datagram_count < BURST_MAX / 2 && (mail = lane_take(&w->mail[from])) != NULL)
 			serving_mail(&w->s, mail);
+	if (b->datagram_count == 0 && worker_count > 2) /* there may be more threads than CPUs */
+		sched_yield();
 	take_turns(w);
 	serving_run(&w->s);
 	apply_turns(w);
@@ -238,7 +243,7 @@ poll_once(struct worker *w)
 static bool
 is_busy(const struct worker *w)
 {
-	if (w->talks < TALKS || w->s.serve->mails.out > 0)
+	if (w->talks < talks_max || w->s.serve->mails.out > 0)
 		return true;
 	for (uint32_t i = 0; i < CONNECTIONS; i++)
 		if (w->connections[i].open)
@@ -255,7 +260,7 @@ worker_thread(void *argument)
 	while (is_busy(w))
 		poll_once(w);
 	atomic_fetch_add(&quiet, 1);
-	while (atomic_load(&quiet) < WORKERS) /* the other one may still ask */
+	while (atomic_load(&quiet) < worker_count) /* the other one may still ask */
 		poll_once(w);
 	reclaim_unregister();
 	return NULL;
@@ -285,7 +290,7 @@ counter_value(uint32_t key)
 	snprintf(name, sizeof name, "c%u", key);
 	lookup.key = view_text(name);
 	lookup.digest = store_digest(store, lookup.key);
-	lookup.shard = slot_of_key(lookup.key) % WORKERS;
+	lookup.shard = slot_of_key(lookup.key) % store_writer_count(store);
 	store_find(store, &moment, &lookup, 1, &item, &expired);
 	assert_non_null(item);
 	return lines_number(item_value(item));
@@ -305,7 +310,7 @@ put_counters(void)
 
 		snprintf(name, sizeof name, "c%u", key);
 		view = view_text(name);
-		shard = store_shard(store, slot_of_key(view) % WORKERS);
+		shard = store_shard(store, slot_of_key(view) % store_writer_count(store));
 		assert_int_equal(shard_take(shard, &moment, view, 1, &item), STORE_OK);
 		*item_value_room(item) = '0';
 		assert_int_equal(shard_publish(shard, &moment, item, store_digest(store, view)), STORE_OK);
@@ -313,41 +318,41 @@ put_counters(void)
 }
 
 static void
-connections_of_two_workers_write_each_others_keys(void **state)
+run_workers(void)
 {
-	struct store_config store_config = { .shard_count = WORKERS, .memory_bytes = 64 << 20, .items_max = 4096,
-		.expected_item_size = 256, .secret = "store's secret.." };
-	struct serve_config config = { .worker_count = WORKERS, .boot = 1, .version = "race", .connections_max = CONNECTIONS,
+	struct store_config store_config = { .shard_count = worker_count, .one_writer = one_writer,
+		.memory_bytes = 64 << 20, .items_max = 4096, .expected_item_size = 256, .secret = "store's secret.." };
+	struct serve_config config = { .worker_count = worker_count, .boot = 1, .version = "race", .connections_max = CONNECTIONS,
 		.protocols = { [SERVICE_RESP] = &lines_protocol } };
 	uint64_t acknowledged = 0, doubtful = 0, sum = 0, large = 0;
-	struct serving *servings[WORKERS];
+	struct serving *servings[WORKER_MAX];
 	struct error error;
 
-	(void)state;
+	quiet = 0;
 	store = store_create(&store_config, &error);
 	assert_non_null(store);
 	config.store = store;
-	for (uint32_t i = 0; i < WORKERS; i++) {
+	for (uint32_t i = 0; i < worker_count; i++) {
 		make_worker(i);
 		servings[i] = &workers[i]->s;
 	}
-	assert_true(serving_start(servings, WORKERS, &config, &error));
+	assert_true(serving_start(servings, worker_count, &config, &error));
 	reclaim_register();
 	put_counters();
 	reclaim_offline();
-	for (uint32_t i = 0; i < WORKERS; i++)
+	for (uint32_t i = 0; i < worker_count; i++)
 		assert_int_equal(pthread_create(&workers[i]->thread, NULL, worker_thread, workers[i]), 0);
-	for (uint32_t i = 0; i < WORKERS; i++)
+	for (uint32_t i = 0; i < worker_count; i++)
 		assert_int_equal(pthread_join(workers[i]->thread, NULL), 0);
 	reclaim_online();
 	for (uint32_t key = 0; key < KEYS; key++)
 		sum += counter_value(key);
-	for (uint32_t i = 0; i < WORKERS; i++) {
+	for (uint32_t i = 0; i < worker_count; i++) {
 		struct worker *w = workers[i];
 
 		assert_int_equal(w->faults, 0);
 		assert_int_equal(w->blocks.used, 0);
-		assert_true(counter_read(&w->s.counters, COUNTER_MAIL_SENT) > 0);
+		assert_true(counter_read(&w->s.counters, COUNTER_MAIL_SENT) > 0 || (one_writer && i == 0));
 		acknowledged += w->acknowledged;
 		doubtful += w->doubtful;
 		large += w->large;
@@ -357,7 +362,7 @@ connections_of_two_workers_write_each_others_keys(void **state)
 	print_message("%llu increments known, %llu in doubt, %llu found; %llu values referred to\n", (unsigned long long)acknowledged,
 	    (unsigned long long)doubtful, (unsigned long long)sum, (unsigned long long)large);
 	reclaim_quiescent();
-	for (uint32_t i = 0; i < WORKERS; i++) {
+	for (uint32_t i = 0; i < worker_count; i++) {
 		serve_destroy(workers[i]->s.serve);
 		blocks_deinit(&workers[i]->blocks);
 		free(workers[i]);
@@ -366,10 +371,30 @@ connections_of_two_workers_write_each_others_keys(void **state)
 	reclaim_unregister();
 }
 
+static void
+connections_of_two_workers_write_each_others_keys(void **state)
+{
+	(void)state;
+	run_workers();
+}
+
+static void
+one_writer_serves_the_connections_of_sixteen_workers(void **state)
+{
+	(void)state;
+	worker_count = WORKER_MAX;
+	one_writer = true;
+	talks_max /= 4;
+	run_workers();
+}
+
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(connections_of_two_workers_write_each_others_keys) };
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(connections_of_two_workers_write_each_others_keys),
+		cmocka_unit_test(one_writer_serves_the_connections_of_sixteen_workers),
+	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,7 +24,7 @@
 #include "tests/support/serving.h"
 
 enum {
-	WORKERS = 2, CLIENTS = 2, KEYS = 6, OPS = 4, SPARES = 32, ROOM = 2048,
+	CLIENTS = 2, KEYS = 6, OPS = 4, SPARES = 32, ROOM = 2048,
 	FRAMES = 4000,    /* a client's */
 	STALL_MS = 20000, /* longer than the client waits */
 };
@@ -43,7 +43,7 @@ struct worker {
 	uint8_t buffers[BURST_MAX][ROOM];
 	struct pkt pkts[BURST_MAX];
 	struct bell bell;
-	struct lane mail[WORKERS]; /* from each worker */
+	struct lane mail[WORKER_MAX]; /* from each worker */
 	struct lane wire[CLIENTS]; /* from each client */
 	uint32_t stalls, sleeps;
 	struct prng prng;
@@ -53,7 +53,7 @@ struct worker {
 
 struct client {
 	uint32_t index;
-	struct lane wire[WORKERS]; /* from each worker */
+	struct lane wire[WORKER_MAX]; /* from each worker */
 	struct prng prng;
 	struct native_header header;
 	uint32_t ops, copies;      /* a frame has; it is sent up to so often */
@@ -64,8 +64,10 @@ struct client {
 	pthread_t thread;
 };
 
+static uint32_t worker_count = 2;
+static bool one_writer;
 static struct store *store;
-static struct worker *workers[WORKERS];
+static struct worker *workers[WORKER_MAX];
 static struct client *clients[CLIENTS];
 static atomic_bool stop;
 static char names[KEYS][16]; /* of counters; of texts: the same with 't' before */
@@ -94,7 +96,7 @@ has_work(void *argument)
 	struct worker *w = argument;
 	bool work = atomic_load(&stop);
 
-	for (uint32_t i = 0; i < WORKERS; i++)
+	for (uint32_t i = 0; i < worker_count; i++)
 		work |= !lane_is_empty(&w->mail[i]);
 	for (uint32_t i = 0; i < CLIENTS; i++)
 		work |= !lane_is_empty(&w->wire[i]);
@@ -106,7 +108,7 @@ receive_mail(struct worker *w)
 {
 	struct mail *mail;
 
-	for (uint32_t from = 0; from < WORKERS; from++)
+	for (uint32_t from = 0; from < worker_count; from++)
 		while (w->s.burst.datagram_count < BURST_MAX / 2 && (mail = lane_take(&w->mail[from])) != NULL)
 			serving_mail(&w->s, mail);
 }
@@ -339,7 +341,7 @@ await(struct client *c, struct frame_sent *frame)
 	while (frame->left > 0) {
 		struct letter *letter = NULL;
 
-		for (uint32_t from = 0; from < WORKERS; from++)
+		for (uint32_t from = 0; from < worker_count; from++)
 			while ((letter = lane_take(&c->wire[from])) != NULL) {
 				take_letter(c, frame, letter);
 				free(letter);
@@ -349,7 +351,7 @@ await(struct client *c, struct frame_sent *frame)
 			continue;
 		sent = mono_ns();
 		c->resent++;
-		post(c, frame, (uint32_t)prng_below(&c->prng, WORKERS));
+		post(c, frame, (uint32_t)prng_below(&c->prng, worker_count));
 	}
 }
 
@@ -363,7 +365,7 @@ client_thread(void *argument)
 		build(c, &frame);
 		loiter(&c->prng, c->pause);
 		for (uint64_t copies = 1 + prng_below(&c->prng, c->copies); copies > 0; copies--)
-			post(c, &frame, (uint32_t)prng_below(&c->prng, WORKERS));
+			post(c, &frame, (uint32_t)prng_below(&c->prng, worker_count));
 		await(c, &frame);
 		c->header.sequence += c->ops;
 	}
@@ -390,7 +392,7 @@ await_letter(struct client *c)
 	uint64_t start = mono_ns();
 
 	while (mono_ns() - start < RESEND_NS) {
-		for (uint32_t from = 0; from < WORKERS; from++) {
+		for (uint32_t from = 0; from < worker_count; from++) {
 			struct letter *letter = lane_take(&c->wire[from]);
 
 			if (letter)
@@ -412,7 +414,7 @@ memcached_thread(void *argument)
 
 		converse(c, round, payload + 8, expected, sizeof expected);
 		post_bytes(c, SERVICE_MEMCACHED, payload, (uint16_t)(8 + strlen(payload + 8)),
-		    (uint32_t)prng_below(&c->prng, WORKERS));
+		    (uint32_t)prng_below(&c->prng, worker_count));
 		letter = await_letter(c);
 		c->resent += !letter;
 		c->faults += letter && (letter->len != 8 + strlen(expected) || memcmp(letter->payload, payload, 2) != 0 ||
@@ -427,17 +429,17 @@ memcached_thread(void *argument)
 static void
 start(uint32_t ops, uint32_t copies, uint32_t pause)
 {
-	struct store_config store_config = { .shard_count = WORKERS, .memory_bytes = 64 << 20, .items_max = 8192,
-		.expected_item_size = 128, .secret = "secret of store" };
-	struct serve_config config = { .worker_count = WORKERS, .start_wall_ms = 1700000000000,
+	struct store_config store_config = { .shard_count = worker_count, .one_writer = one_writer,
+		.memory_bytes = 64 << 20, .items_max = 8192, .expected_item_size = 128, .secret = "secret of store" };
+	struct serve_config config = { .worker_count = worker_count, .start_wall_ms = 1700000000000,
 		.native_port = 7411, .epoch = 1, .cookie_secret = "of the cookies.", .boot = 7, .version = "test",
 		.memcached_allow_count = 1 };
-	struct serving *servings[WORKERS];
+	struct serving *servings[WORKER_MAX];
 	struct error error;
 
 	config.store = store = store_create(&store_config, &error);
 	assert_non_null(store);
-	for (uint32_t i = 0; i < WORKERS; i++) {
+	for (uint32_t i = 0; i < worker_count; i++) {
 		workers[i] = aligned_alloc(64, (sizeof *workers[i] + 63) / 64 * 64);
 		assert_non_null(workers[i]);
 		memset(workers[i], 0, sizeof *workers[i]);
@@ -447,7 +449,7 @@ start(uint32_t ops, uint32_t copies, uint32_t pause)
 		workers[i]->prng.state = i;
 		bell_init(&workers[i]->bell);
 	}
-	assert_true(serving_start(servings, WORKERS, &config, &error));
+	assert_true(serving_start(servings, worker_count, &config, &error));
 	for (uint32_t i = 0; i < CLIENTS; i++) {
 		clients[i] = aligned_alloc(64, (sizeof *clients[i] + 63) / 64 * 64);
 		assert_non_null(clients[i]);
@@ -468,16 +470,16 @@ static void
 run(uint32_t client_count, void *(*client)(void *))
 {
 	atomic_store(&stop, false);
-	for (uint32_t i = 0; i < WORKERS; i++)
+	for (uint32_t i = 0; i < worker_count; i++)
 		assert_int_equal(pthread_create(&workers[i]->thread, NULL, worker_thread, workers[i]), 0);
 	for (uint32_t i = 0; i < client_count; i++)
 		assert_int_equal(pthread_create(&clients[i]->thread, NULL, client, clients[i]), 0);
 	for (uint32_t i = 0; i < client_count; i++)
 		pthread_join(clients[i]->thread, NULL);
 	atomic_store(&stop, true);
-	for (uint32_t i = 0; i < WORKERS; i++)
+	for (uint32_t i = 0; i < worker_count; i++)
 		bell_ring(&workers[i]->bell);
-	for (uint32_t i = 0; i < WORKERS; i++)
+	for (uint32_t i = 0; i < worker_count; i++)
 		pthread_join(workers[i]->thread, NULL);
 }
 
@@ -494,11 +496,11 @@ static void
 finish(void)
 {
 	for (uint32_t i = 0; i < CLIENTS; i++) {
-		for (uint32_t from = 0; from < WORKERS; from++)
+		for (uint32_t from = 0; from < worker_count; from++)
 			drain(&clients[i]->wire[from]);
 		free(clients[i]);
 	}
-	for (uint32_t i = 0; i < WORKERS; i++) {
+	for (uint32_t i = 0; i < worker_count; i++) {
 		for (uint32_t from = 0; from < CLIENTS; from++)
 			drain(&workers[i]->wire[from]);
 		serve_destroy(workers[i]->s.serve);
@@ -513,7 +515,7 @@ static uint64_t
 number_at(uint32_t key)
 {
 	struct view name = view_text(names[key] + 1);
-	struct lookup lookup = { name, store_digest(store, name), slot_of_key(name) % WORKERS };
+	struct lookup lookup = { name, store_digest(store, name), slot_of_key(name) % store_writer_count(store), false };
 	struct now now = { mono_ns(), 1700000000000 + mono_ns() / NS_PER_MS, 0 };
 	const struct item *item;
 	char text[24] = { 0 };
@@ -532,7 +534,7 @@ assert_no_fault(void)
 		assert_int_equal(clients[i]->faults, 0);
 		assert_int_equal(clients[i]->resent, 0);
 	}
-	for (uint32_t i = 0; i < WORKERS; i++)
+	for (uint32_t i = 0; i < worker_count; i++)
 		assert_int_equal(workers[i]->stalls, 0);
 }
 
@@ -551,7 +553,7 @@ assert_busy(uint64_t mailed_min, uint64_t replayed_min, uint64_t sleeps_min)
 {
 	uint64_t mailed = 0, replayed = 0, sleeps = 0;
 
-	for (uint32_t i = 0; i < WORKERS; i++) {
+	for (uint32_t i = 0; i < worker_count; i++) {
 		mailed += counter_read(&workers[i]->s.counters, COUNTER_MAIL_RUN);
 		replayed += counter_read(&workers[i]->s.counters, COUNTER_ONCE_REPLAYED);
 		sleeps += workers[i]->sleeps;
@@ -597,6 +599,20 @@ memcached_datagrams_travel_and_answer_in_order(void **state)
 	finish();
 }
 
+static void
+one_writer_executes_the_frames_of_sixteen_workers_once(void **state)
+{
+	(void)state;
+	worker_count = WORKER_MAX;
+	one_writer = true;
+	start(OPS, 3, 0);
+	run(CLIENTS, client_thread);
+	assert_no_fault();
+	assert_counted();
+	assert_busy(FRAMES, FRAMES, 100);
+	finish();
+}
+
 int
 main(void)
 {
@@ -604,6 +620,7 @@ main(void)
 		cmocka_unit_test(repeated_writes_across_two_workers_execute_once),
 		cmocka_unit_test(no_wake_up_is_lost),
 		cmocka_unit_test(memcached_datagrams_travel_and_answer_in_order),
+		cmocka_unit_test(one_writer_executes_the_frames_of_sixteen_workers_once),
 	};
 
 	return cmocka_run_group_tests_name("workers", tests, NULL, NULL);

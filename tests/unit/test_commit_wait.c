@@ -126,7 +126,7 @@ reads_of_committed_keys_do_not_wait(void **state)
 }
 
 static void
-a_frame_for_two_workers_is_answered_by_both_when_each_has_committed(void **state)
+a_frame_for_two_workers_is_answered_in_parts_as_each_has_committed(void **state)
 {
 	uint64_t sequence;
 
@@ -140,7 +140,7 @@ a_frame_for_two_workers_is_answered_by_both_when_each_has_committed(void **state
 	rig_next_frame();
 	poll_all(DELAY);
 	assert_int_equal(rig.reply_count, 0);
-	assert_int_equal(serve_of(0)->mails.out, 0); /* the frame waits at its owners, and not in the mail */
+	assert_int_equal(serve_of(0)->mails.out, 1);
 	rig_poll(0);
 	assert_int_equal(status_of(sequence, 0), OP_STATUS_OK);
 	rig_settle();
@@ -321,7 +321,7 @@ main(void)
 		cmocka_unit_test(an_answer_leaves_when_its_write_is_committed),
 		cmocka_unit_test(answers_leave_in_the_order_of_their_writes),
 		cmocka_unit_test(reads_of_committed_keys_do_not_wait),
-		cmocka_unit_test(a_frame_for_two_workers_is_answered_by_both_when_each_has_committed),
+		cmocka_unit_test(a_frame_for_two_workers_is_answered_in_parts_as_each_has_committed),
 		cmocka_unit_test(an_answer_that_waits_too_long_times_out),
 		cmocka_unit_test(a_repeated_write_is_replayed_while_no_more_can_be_staged),
 		cmocka_unit_test(a_write_is_answered_at_once_if_the_wait_queue_is_full),

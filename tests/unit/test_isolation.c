@@ -77,8 +77,9 @@ every_protocol_reads_at_the_owner(void **state)
 	assert_string_equal(rig_read(redis), "*2\r\n" NEW NEW NEW);
 	assert_string_equal(rig_read(memcached), "VALUE b 0 3\r\nnew\r\nEND\r\n");
 	assert_int_equal(rig.reply_count, 2);
+	assert_memory_equal(rig.replies[0].payload + 8, "VALUE b 0 3\r\nnew\r\n", 18);
+	rig.replies[0] = rig.replies[--rig.reply_count]; /* the native reply has gone through its home */
 	assert_true(rig_result(sequence, 0, &result) && view_equal(result.value, view_text("new")));
-	assert_memory_equal(rig.replies[1].payload + 8, "VALUE b 0 3\r\nnew\r\n", 18);
 	assert_int_equal(rig_counter(COUNTER_READS_REPEATED), 6);
 	assert_int_equal(rig_counter(COUNTER_CMD_GET), 7);
 }

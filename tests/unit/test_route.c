@@ -153,7 +153,7 @@ writes_go_to_the_worker_of_their_slot(void **state)
 		set_up_node(ALONE, table[i].workers);
 		assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &foo)), table[i].foo);
 		assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &bar)), table[i].bar);
-		assert_int_equal(foo.slot, SLOT_OF_FOO);
+		assert_true(foo.slot == SLOT_OF_FOO || table[i].workers == 1);
 		assert_true(route_is_here(&serve, 0));
 		assert_int_equal(route_is_here(&serve, 1), table[i].workers == 1);
 	}

@@ -262,7 +262,7 @@ a_wrong_slot_still_reads_but_does_not_write(void **state)
 }
 
 static void
-a_write_runs_at_its_owner_who_answers(void **state)
+a_write_runs_at_its_owner_and_is_answered_at_home(void **state)
 {
 	const char *mine = rig_key_of(0, 0), *theirs = rig_key_of(1, 0);
 
@@ -270,7 +270,7 @@ a_write_runs_at_its_owner_who_answers(void **state)
 	rig_do(0, rig_set(mine, "here"));
 	assert_int_equal(rig.replies[0].worker, 0);
 	rig_do(0, rig_set(theirs, "there"));
-	assert_int_equal(rig.replies[0].worker, 1);
+	assert_int_equal(rig.replies[0].worker, 0);
 	assert_memory_equal(&rig.replies[0].peer, &rig.peer, sizeof rig.peer);
 	assert_value(rig_do(0, rig_request(OP_GET, theirs)), "there");
 	assert_int_equal(rig.replies[0].worker, 0); /* read in place */
@@ -385,14 +385,15 @@ a_repeated_get_and_touch_answers_the_value_again(void **state)
 static void
 a_full_table_of_slots_answers_busy_and_recovers(void **state)
 {
+	enum { HELD = TRANSFERS_EAGER + (MAILS_MAX - TRANSFERS_EAGER) * BURST_MAX };
 	const char *theirs = rig_key_of(1, 0);
 	struct native_result result;
-	uint32_t busy = 0;
+	uint32_t busy = 0, answered = 0;
 
 	(void)state;
 	rig_needs_no_delay();
 	rig.workers[1]->stuck = true;
-	for (uint32_t i = 0; i < MAILS_MAX + 5; i++) {
+	for (uint32_t i = 0; i < HELD + 5; i++) {
 		rig_frame();
 		rig_add(rig_set(theirs, "v"));
 		rig_send_frame(0);
@@ -404,14 +405,48 @@ a_full_table_of_slots_answers_busy_and_recovers(void **state)
 	assert_status(result, OP_STATUS_BUSY);
 	assert_int_equal(rig.reply_count, 5);
 	rig.workers[1]->stuck = false;
-	for (uint32_t i = 0; i < MAILS_MAX / BURST_MAX; i++) {
+	for (uint32_t i = 0; i < MAILS_MAX; i++) {
 		rig_clear();
 		rig_poll(1);
-		assert_int_equal(rig.reply_count, BURST_MAX);
+		rig_poll(0);
+		answered += rig.reply_count;
 	}
+	assert_int_equal(answered, HELD);
 	rig_settle();
 	for (uint32_t i = 0; i < MAILS_MAX; i++)
 		assert_status(rig_do(0, rig_set(theirs, "again")), OP_STATUS_OK);
+}
+
+static void
+the_frames_of_a_burst_share_a_mail_and_get_their_own_replies(void **state)
+{
+	enum { FRAMES = 8 };
+	uint64_t sequences[FRAMES];
+	struct native_result result;
+
+	(void)state;
+	rig_needs_no_delay();
+	rig_do(0, rig_set(rig_key_of(1, 0), "0"));
+	rig_clear();
+	for (uint32_t i = 0; i < FRAMES; i++) {
+		struct request incr = rig_request(OP_INCR, rig_key_of(1, 0));
+
+		incr.delta = 1;
+		sequences[i] = rig.header.sequence;
+		rig_frame();
+		rig_add(rig_set(rig_key_of(0, 0), "here"));
+		rig_add(incr);
+		rig_send_frame(0);
+		rig_next_frame();
+	}
+	rig_poll(0);
+	assert_int_equal(rig.workers[0]->s.serve->mails.out, 1);
+	rig_settle();
+	for (uint32_t i = 0; i < FRAMES; i++) {
+		assert_true(rig_result(sequences[i], 1, &result));
+		assert_status(result, OP_STATUS_OK);
+		assert_int_equal(result.number, i + 1);
+	}
 }
 
 static void
@@ -501,13 +536,14 @@ main(void)
 		TWO(a_flush_ends_what_was_stored_before_it),
 		TWO(a_flush_holds_when_the_wall_clock_jumps_back),
 		TWO(a_wrong_slot_still_reads_but_does_not_write),
-		TWO(a_write_runs_at_its_owner_who_answers),
+		TWO(a_write_runs_at_its_owner_and_is_answered_at_home),
 		TWO(a_frame_reads_its_own_writes_wherever_they_run),
 		TWO(a_repeated_frame_executes_once_at_every_worker),
 		ONE(a_write_below_the_floor_is_not_executed),
 		ONE(a_client_without_a_name_is_not_remembered),
 		ONE(a_repeated_get_and_touch_answers_the_value_again),
 		TWO(a_full_table_of_slots_answers_busy_and_recovers),
+		TWO(the_frames_of_a_burst_share_a_mail_and_get_their_own_replies),
 		ONE(a_burst_larger_than_a_batch_is_run_in_order),
 		ONE(a_repeated_write_gets_the_same_result),
 		ONE(every_operation_has_code_that_runs_it),

@@ -185,7 +185,8 @@ staged_keys_with_one_digest_stay_apart(void **state)
 	struct store *store = new_staging_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
 	struct now now = at_ms(0);
-	struct lookup lookups[2] = { { view_text("first"), DIGEST, 0 }, { view_text("other"), DIGEST, 0 } };
+	struct lookup lookups[2] = { { view_text("first"), DIGEST, 0, false },
+		{ view_text("other"), DIGEST, 0, false } };
 	const struct item *items[2];
 	uint64_t expired;
 

@@ -37,7 +37,7 @@ lookup_of(const uint32_t *key)
 {
 	struct view name = view_of(key, sizeof *key);
 
-	return (struct lookup){ name, store_digest(rig.store, name), 0 };
+	return (struct lookup){ name, store_digest(rig.store, name), 0, false };
 }
 
 /* A value is told by its length, and 0 is none. */

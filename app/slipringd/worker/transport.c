@@ -397,7 +397,8 @@ create_sockets(struct worker *w, uint64_t now_ns, struct error *error)
 {
 	const struct sock_config config = { .group = w->config.sockets, .worker = w->config.serve.worker,
 		.first_index = w->tcp ? w->config.tcp.connections_max : 0, .limits = &w->config.tcp,
-		.blocks = w->tcp ? tcp_blocks(w->tcp) : &w->blocks, .counters = w->counters };
+		.blocks = w->tcp ? tcp_blocks(w->tcp) : &w->blocks, .counters = w->counters,
+		.is_only_writer = w->config.serve.worker == 0 && store_writer_count(w->config.serve.store) == 1 };
 
 	if (!w->tcp && !blocks_init(&w->blocks, w->config.tcp.memory_bytes))
 		return false;

@@ -40,27 +40,27 @@ take_mail(struct worker *w, struct mail *mail)
 static ON_WORKER uint32_t
 mailbox_drain(struct worker *w)
 {
-	void *mails[HOST_MAILS_MAX];
-	uint32_t n = mailbox_receive(w->mailbox, mails, HOST_MAILS_MAX);
+	struct mail *mails[HOST_MAILS_MAX];
+	uint32_t n = mailbox_receive(w->mailbox, (void **)mails, HOST_MAILS_MAX);
 
+	host_prefetch(mails, n);
 	for (uint32_t i = 0; i < n; i++)
 		take_mail(w, mails[i]);
 	return n;
 }
 
 static void
-mailbox_post(struct worker *w)
+post_mails(struct worker *w)
 {
 	struct outbox *outbox = &w->burst.outbox;
 
-	for (uint32_t i = 0; i < outbox->count; i++) {
-		struct mail *mail = outbox->mails[i].mail;
+	for (uint32_t i = 0; i < outbox->count;) {
 		uint8_t to = outbox->mails[i].to;
 
 		if (to == MAIL_CORE && w->guest.take)
-			w->guest.take(w->guest.context, w->burst.now, mail);
+			w->guest.take(w->guest.context, w->burst.now, outbox->mails[i++].mail);
 		else
-			CHECK(mailbox_send(w->mailboxes[to], mail));
+			i += mailbox_post(w->mailboxes[to], outbox, i);
 	}
 }
 
@@ -167,7 +167,7 @@ worker_poll(struct worker *w)
 	serve_compose(w->serve, b);
 	b->reply_count += net_echo(b->datagrams, b->datagram_count, b->replies + b->reply_count);
 	streams += transport_send(w);
-	mailbox_post(w);
+	post_mails(w);
 	wake_core(w);
 	wake_readers(w);
 	note_answered(w);
@@ -211,7 +211,7 @@ worker_run(void *worker, struct now now, struct mail *const *mails, uint32_t n)
 	} else {
 		take_back(&b->spares, used);
 	}
-	mailbox_post(w);
+	post_mails(w);
 	wake_readers(w);
 	note_answered(w);
 }
@@ -222,7 +222,19 @@ count_busy(struct worker *w, uint64_t cycles)
 {
 	counter_add(w->counters, COUNTER_POLLS_BUSY, 1);
 	counter_add(w->counters, COUNTER_BUSY_CYCLES, cycles);
+	w->load.busy += cycles;
 	durations_add(&w->counters->rounds, io_cycles_ns(cycles));
+}
+
+/* New connections follow the load of the last tenth of a second. */
+static ON_WORKER void
+publish_load(struct worker *w, uint64_t cycles, uint64_t period)
+{
+	if (cycles - w->load.since < period || !w->sock)
+		return;
+	sock_note_busy(w->sock, (uint8_t)(w->load.busy * 100 / (cycles - w->load.since)));
+	w->load.since = cycles;
+	w->load.busy = 0;
 }
 
 /* Who slept in vain, or for gossip, soon sleeps again. */
@@ -304,6 +316,7 @@ guest_round(struct worker *w, enum round round)
 int
 worker_main(void *argument)
 {
+	const uint64_t load_period = io_cycles_hz() / 10;
 	struct worker *w = argument;
 
 	role_worker_begin();
@@ -312,8 +325,10 @@ worker_main(void *argument)
 	transport_acquire(w);
 	while (!atomic_load_explicit(&w->stop, memory_order_relaxed)) {
 		uint64_t start = io_cycles();
-		enum round round = worker_poll(w);
+		enum round round;
 
+		publish_load(w, start, load_period);
+		round = worker_poll(w);
 		counter_add(w->counters, COUNTER_POLLS, 1);
 		if (round != ROUND_EMPTY) {
 			if (round == ROUND_BUSY)
@@ -322,6 +337,8 @@ worker_main(void *argument)
 				soon_idle(w);
 			w->after_peers |= round == ROUND_OF_PEERS;
 			count_busy(w, io_cycles() - start);
+		} else if (w->unfinished) {
+			w->load.busy += io_cycles() - start;
 		}
 		if (!guest_round(w, round) && round == ROUND_EMPTY)
 			idle(w);

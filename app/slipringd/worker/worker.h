@@ -78,6 +78,7 @@ struct worker {
 	struct port *port;           /* the one in use; NULL: there is no card */
 	struct standby standby;
 	uint32_t idle_rounds;
+	struct { uint64_t since, busy; } load; /* cycles: when its period began, and those with work since */
 	uint64_t busy_ns;            /* when there was work last */
 	struct host host;
 	bool after_peers;            /* there were frames from or to other nodes since the last empty round */

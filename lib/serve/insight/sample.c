@@ -94,7 +94,7 @@ add_key(struct serve *serve, const struct burst *burst, const struct frame *fram
 		hot_add_key(own_hot(serve), burst->now.mono_ns, request->key, sample);
 }
 
-/* A datagram's request counts at the worker that answers it, or else before it leaves for another node. */
+/* A datagram's request counts at the worker that answers it, or before it leaves in a transfer or for another node. */
 static void
 add_source(struct serve *serve, const struct burst *burst, const struct frame *frame, uint32_t place, uint32_t weight)
 {
@@ -102,11 +102,11 @@ add_source(struct serve *serve, const struct burst *burst, const struct frame *f
 	const struct mail *mail = frame->datagram->mail;
 	uint32_t size = request_size(request);
 
-	if (frame->turn || frame->service == SERVICE_ASK || (mail && mail_keeps_reply(mail)))
+	if (frame->turn || (mail && (mail->ask || mail_keeps_reply(mail))))
 		return;
 	if (is_answered_here(burst, frame, place))
 		size = exchange_size(burst, place);
-	else if (mail || !op_has_key(request->op) || route_is_ours(serve, request->slot))
+	else if (mail || !op_has_key(request->op) || (frame->service != SERVICE_NATIVE && route_is_ours(serve, request->slot)))
 		return;
 	hot_add_source(own_hot(serve), burst->now.mono_ns, frame->datagram->peer.ip, NULL,
 	    (struct hot_sample){ { weight, (uint64_t)size * weight }, size });

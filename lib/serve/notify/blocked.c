@@ -11,7 +11,7 @@ poll_key(struct serve *serve, const struct now *now, const struct wait *wait)
 {
 	const uint16_t slot = slot_of_key(wait->key);
 	const struct lookup lookup = { wait->key, store_digest(serve->config.store, wait->key),
-		serve_owner(serve, slot) };
+		serve_owner(serve, slot), false };
 	const struct item *item;
 	uint64_t expired;
 

@@ -147,6 +147,26 @@ def test_one_writer_loads_all_that_several_full_ones_held(machine, eviction):
     assert client.dbsize() == held
 
 
+def test_a_busy_writer_leaves_new_connections_to_the_others(machine):
+    _, client = start(machine, "off", *TWO)  # the writer has this first connection
+
+    def accept(count):
+        """Returns how many new connections each worker gets. A connection's id names its worker."""
+        others.extend(connect(machine) for _ in range(count))
+        workers = [(other.client_id() - 1) % 2 for other in others[-count:]]
+        return [workers.count(0), workers.count(1)]
+
+    others = []
+    assert min(accept(8)) >= 3
+    with ThreadPoolExecutor(1) as pool:
+        script = pool.submit(client.eval, "while true do redis.call('GET', 'k') end", 0)
+        time.sleep(0.5)
+        shares = accept(8)
+        others[-1].script_kill()
+        assert script.exception()
+    assert shares == [0, 8]
+
+
 def test_one_writer_has_all_memory(machine):
     items = []
     for workers in 1, 4:

@@ -405,6 +405,7 @@ long_step_begin(struct serve *serve, struct mail *mail)
 	step->rounds = step->idle_rounds = IDLE_ROUNDS; /* its first slice is due at once */
 	serve->steps.owner = mail;
 	serve->steps.is_running = true;
+	step_board_note_long_step(serve->config.steps, serve->config.worker, true);
 	serve->steps.slot = serve_has_one_writer(serve) && op_is_delegated(step->request.op) ? SLOT_COUNT :
 	    slot_of_key(step->request.key);
 	serve_count(serve, COUNTER_LONG_STEPS);

@@ -59,3 +59,12 @@ step_board_kill_scripts(struct step_board *board)
 	}
 	return count;
 }
+
+void
+step_board_note_long_step(struct step_board *board, uint32_t worker, bool is_running)
+{
+	if (board && is_running)
+		atomic_fetch_or_explicit(&board->long_steps, 1u << worker, memory_order_relaxed);
+	else if (board)
+		atomic_fetch_and_explicit(&board->long_steps, ~(1u << worker), memory_order_relaxed);
+}

@@ -9,6 +9,7 @@
 #define SERVE_REDIS_RUN_STEP_BOARD_H
 
 #include <stdbool.h>
+#include <stdatomic.h>
 #include <stdint.h>
 
 #include "base/long_text.h"
@@ -18,7 +19,17 @@ struct step_board {
 	_Atomic uint32_t memory_wanted; /* a bit for each worker that waits for it */
 	_Atomic uint8_t scripts[WORKER_MAX];
 	struct long_text_pool texts;    /* of all connections */
+	_Atomic uint32_t long_steps;    /* a bit for each worker that runs one */
 };
+
+/* These two accept NULL for a node without a board. */
+void step_board_note_long_step(struct step_board *board, uint32_t worker, bool is_running);
+
+static inline bool
+step_board_is_busy(const struct step_board *board, uint32_t worker)
+{
+	return board && (atomic_load_explicit(&board->long_steps, memory_order_relaxed) >> worker & 1);
+}
 
 /* With `is_needed`, a worker that gets false counts as waiting until it succeeds or calls step_board_give_memory(). */
 bool step_board_take_memory(struct step_board *board, uint32_t worker, bool is_needed);

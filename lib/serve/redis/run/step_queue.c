@@ -4,6 +4,7 @@
 #include "proto/level.h"
 #include "proto/resp/delegate/delegation.h"
 #include "serve/redis/run/long_step.h"
+#include "serve/redis/run/step_board.h"
 #include "serve/route.h"
 
 /* Attempts and reads of level all may write, and a listing sees all slots. */
@@ -152,4 +153,5 @@ step_queue_release(struct serve *serve, const struct now *now)
 		move_all(&serve->budget.writes, &later, NULL);
 	}
 	queue->is_running = queue->is_closed = false;
+	step_board_note_long_step(serve->config.steps, serve->config.worker, false);
 }
