@@ -3,7 +3,7 @@
  *
  * Each worker is a thread on a CPU of its own, and writes its own requests, which costs the same for any number of
  * workers. They share one store and exchange mails as in the daemon. Any worker gets GETs of any key. A SET comes to
- * the worker of its slot, as from the client library; with --one-writer, the second worker passes its SETs on.
+ * the worker of its slot, as from the client library; with --one-writer, the second worker hands its SETs over.
  * In the last load, each of two workers gets the other's SETs, as from a client that does not know the owner.
  * Only results that report success count. Prints one line of JSON.
  */

@@ -156,7 +156,7 @@ writer_main(void *argument)
 		/* An idle round would free what the writes have retired, and nobody would time that. */
 		crew_end_round(w, mails > 0 || preloaded < options.keys ? 4 : 0);
 		if (mails > 0)
-			atomic_store_explicit(&writer_cycles, writer_cycles + rte_rdtsc() - began, memory_order_relaxed);
+			writer_cycles += rte_rdtsc() - began;
 	}
 	reclaim_unregister();
 	return NULL;
@@ -190,15 +190,16 @@ measure(struct crew_member *w, uint32_t depth)
 static void
 parse_options(int argc, char **argv)
 {
-	static const struct option longs[] = { { "command", 1, 0, 'c' }, { "keys", 1, 0, 'k' }, { "seconds", 1, 0, 't' },
-		{ "alone", 0, 0, 'a' }, { 0 } };
+	static const struct option longs[] = { { "command", 1, 0, 'c' }, { "keys", 1, 0, 'k' },
+		{ "seconds", 1, 0, 't' }, { "alone", 0, 0, 'a' }, { 0 } };
 	const struct command *end = commands + sizeof commands / sizeof *commands;
 	bool is_wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
 		switch (letter) {
 		case 'c':
-			for (options.command = commands; options.command < end && strcmp(options.command->name, optarg) != 0;)
+			options.command = commands;
+			while (options.command < end && strcmp(options.command->name, optarg) != 0)
 				options.command++;
 			break;
 		case 'k': options.keys = (uint32_t)strtoul(optarg, NULL, 10); break;
@@ -208,7 +209,8 @@ parse_options(int argc, char **argv)
 		}
 	}
 	if (is_wrong || options.command == end || options.keys < 1024 || options.seconds <= 0) {
-		fputs("usage: bench_writer [--command SET|INCR|HSET|LPUSH] [--keys N] [--seconds S] [--alone]\n", stderr);
+		fputs("usage: bench_writer [--command SET|INCR|HSET|LPUSH] [--keys N] [--seconds S] [--alone]\n",
+		    stderr);
 		exit(2);
 	}
 }
@@ -226,7 +228,7 @@ main(int argc, char **argv)
 	rig_start_eal("bench_writer", false);
 	crew_allow_cpus(0, 2); /* for the thread of the grace periods */
 	store = rig_start_store(&(struct store_config){ .shard_count = options.alone ? 1 : 2, .one_writer = true,
-	    .memory_bytes = 12ull << 30, .expected_item_size = 256, .grows = true, .grows_on_huge_pages = true,
+	    .memory_bytes = 20ull << 30, .expected_item_size = 256, .grows = true, .grows_on_huge_pages = true,
 	    .saves_cpu = true, .secret = "bench pipeline!" });
 	for (uint32_t i = 0; i < store_shard_count(store); i++) {
 		workers[i].rig.config = (struct serve_config){ .connections_max = CONNECTIONS, .steps = &steps,

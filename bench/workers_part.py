@@ -1,6 +1,7 @@
 """bench/run workers: one worker against two, without a NIC (bench/bench_workers.c).
 
 Two processes of one worker each share nothing. So their sum shows what this machine's second CPU can add at most.
+The last table has what a Redis command costs the one writer (bench/bench_writer.c).
 """
 from __future__ import annotations
 
@@ -18,6 +19,7 @@ SETUPS: dict[str, list[list[str]]] = {  # the options of each process
     SINGLE: [["--workers", "2", "--one-writer"]]}
 TABLES: dict[str, list[str]] = {"rte_hash": ["--rte-hash"], "compact": []}
 ASTRAY, HZ = "SET at another worker", "cycles_hz"
+COMMANDS, WRITER_KEYS, PIPELINES = ("SET", "INCR", "HSET", "LPUSH"), (2_000_000, 20_000_000), (16, 1)
 
 
 def measure(processes: list[list[str]], options: list[str], args: Namespace) -> dict[str, float]:
@@ -41,6 +43,27 @@ def cycles_rows(runs: dict[str, dict[str, list[dict[str, float]]]]) -> list[list
     return rows
 
 
+def measure_writer(command: str, keys: int, is_alone: bool, args: Namespace) -> list[float]:
+    """The writer's cycles for a request, by pipeline."""
+    options = ["--command", command, "--keys", keys, "--seconds", args.seconds, *["--alone"] * is_alone]
+    [report] = json_of(start([program("bench/bench_writer"), *options], limit=300, stdin=subprocess.DEVNULL))
+    return [report[f"pipeline_{depth}"]["writer_cycles"] for depth in PIPELINES]
+
+
+def writer_rows(args: Namespace) -> list[list[str]]:
+    """The larger number of keys is measured only once, because storing them takes minutes."""
+    rows = [["the writer's cycles; ratio to a lone worker's", "pipelines of 16", "ratio", "no pipeline", "ratio"]]
+    for command in COMMANDS:
+        for keys, repeat in zip(WRITER_KEYS, (args.repeat, 1)):
+            turns = [[measure_writer(command, keys // 1000 if args.smoke else keys, is_alone, args)
+                      for is_alone in (False, True)] for _ in range(repeat)]
+            rows.append([f"{command}, {keys // 10**6} million keys"])
+            for i in range(len(PIPELINES)):
+                rows[-1] += [f"{median([own[i] for own, _ in turns]):.0f}",
+                             f"{median([own[i] / alone[i] for own, alone in turns]):.2f}"]
+    return rows
+
+
 def part_workers(args: Namespace) -> dict[str, Any]:
     runs: dict[str, dict[str, list[dict[str, float]]]] = {name: {setup: [] for setup in SETUPS} for name in TABLES}
     for turn in range(args.repeat):
@@ -56,4 +79,6 @@ def part_workers(args: Namespace) -> dict[str, Any]:
                          *(f"{ratio:.2f}" for ratio in ratios.values())])
     table(rows)
     table(cycles_rows(runs))
-    return {"runs": runs}
+    writer = writer_rows(args)
+    table(writer)
+    return {"runs": runs, "writer": writer}

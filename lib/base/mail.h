@@ -4,23 +4,21 @@
  * Purpose: a write to another worker's shard and a request for another node's key both travel as a mail. The mail holds
  *   a copy of the request, so no receive buffer waits with it. Only its pointer goes through the mailboxes.
  * Life cycle:
- *   1. The mail's home (the thread that owns its pool) takes it from the pool, copies the datagram into it and
- *      marks the operations that the receiver must run (`ops`).
- *   2. The other worker runs it like a datagram from the wire. It answers the client itself, through its own NIC
- *      queue and from the port that the client addressed.
+ *   1. The mail's home (the thread that owns its pool) takes it from the pool, and marks the operations that the
+ *      receiver must run (`ops`).
+ *   2. The other worker runs them as one more frame of its burst.
  *   3. The mail returns to its home (`done`) and is freed.
  * Variants:
- *   - Native frames: each result carries the index of its operation. So several workers may answer one frame, and
- *     the results need no merging.
+ *   - TCP connections, and native frames for other workers: the mail refers to the parsed requests of an ask
+ *     (proto/ask.h), which also takes the responses. Any other mail has a copy of its datagram.
  *   - memcached datagrams are answered in order, in one reply. So the mail visits one worker after the other:
- *     `first_op` says where to continue, and `reply` holds the text so far.
+ *     `first_op` says where to continue, and `reply` holds the text so far. The last worker answers the client.
  *   - Keys of other nodes: the home worker sends the mail to the control core (MAIL_CORE), which asks the owners
  *     (forward/forward.h). For native frames the owners' frames return in `reply`, and the home worker sends them to
  *     the client (`answered`). For memcached the responses return in `answers`, and the home worker continues with
  *     the datagram.
  *   - Requests that other nodes send to this one: the control core is the home of these mails (`forwarded`). A worker
  *     that finds another node's key among them reports it in `stale`. It never forwards them again.
- *   - TCP connections: the mail refers to requests of an ask (proto/ask.h) and copies nothing.
  * Threads: one thread at a time holds a mail, except for `progressed`. The release and acquire of the mailbox's ring
  *   hand it over.
  * Bounds: each worker has MAILS_MAX. When all are in use, clients get BUSY (native) or "SERVER_ERROR busy" (memcached).
@@ -100,7 +98,7 @@ struct mail {
 	 */
 	uint64_t flush_epoch;
 	uint64_t cookie;     /* native frames for other nodes: the cookie for the answers */
-	struct ask *ask;     /* SERVICE_ASK: the requests that `ops` names */
+	struct ask *ask;     /* the requests that `ops` names; NULL: they are in `payload` */
 	struct repl_job *job; /* SERVICE_COPY */
 	struct endpoint peer;
 	uint16_t payload_len;

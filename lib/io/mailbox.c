@@ -126,11 +126,12 @@ mailbox_send_many(struct mailbox *mailbox, void *const *mails, uint32_t n)
 uint32_t
 mailbox_post(struct mailbox *mailbox, const struct outbox *outbox, uint32_t first)
 {
+	const uint8_t to = outbox->mails[first].to;
 	void *mails[BURST_MAX];
 	uint32_t count = 0;
 
-	for (uint32_t i = first; i < outbox->count && count < BURST_MAX && outbox->mails[i].to == outbox->mails[first].to;)
-		mails[count++] = outbox->mails[i++].mail;
+	for (uint32_t i = first; i < outbox->count && count < BURST_MAX && outbox->mails[i].to == to; i++)
+		mails[count++] = outbox->mails[i].mail;
 	CHECK(mailbox_send_many(mailbox, mails, count) == count);
 	return count;
 }

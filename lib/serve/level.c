@@ -48,8 +48,8 @@ needs_level_check(const struct request *request)
 static ON_WORKER void
 release_value(struct serve *serve, const struct now *now, const struct request *request)
 {
-	struct upload *upload =
-	    request->op == OP_UPLOAD_COMMIT ? upload_find(&serve->uploads, now, request->client, request->handle) : NULL;
+	struct upload *upload = request->op == OP_UPLOAD_COMMIT ?
+	    upload_find(&serve->uploads, now, request->client, request->handle) : NULL;
 
 	if (upload)
 		shard_give(serve->shard, upload_end(&serve->uploads, upload));

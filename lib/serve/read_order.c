@@ -46,9 +46,9 @@ find_written(const struct request *requests, uint64_t reads, uint64_t forwarded)
 {
 	uint64_t written = 0;
 
-	for (; forwarded != 0; forwarded &= forwarded - 1)
-		if (op_is_write(first_of(requests, forwarded)->op))
-			written |= with_key_of(requests, reads & ~(lowest(forwarded) - 1), first_of(requests, forwarded));
+	for (uint64_t left = forwarded; left != 0; left &= left - 1)
+		if (op_is_write(first_of(requests, left)->op))
+			written |= with_key_of(requests, reads & ~(lowest(left) - 1), first_of(requests, left));
 	return written;
 }
 

@@ -5,8 +5,8 @@
  *   all of them, so programs may rely on a pipeline such as "take the lock, read, release the lock".
  * How: a pass runs its local reads when its forwarded requests are answered. So reads behind those are in order.
  *   A read in front of a forwarded request of its slot is forwarded too, or else that request waits for a later
- *   *stage* of the pass. A stage in the middle costs a round trip, so it must keep a few reads here. Only a cluster with
- *   one leader has stages; with slots, few requests of a pass share one.
+ *   *stage* of the pass. A stage in the middle costs a round trip, so it must keep a few reads here. Only a cluster
+ *   with one leader has stages; with slots, few requests of a pass share one.
  *   A step, such as an MGET, is answered wholly here, from one state, or not at all.
  *   A native frame promises an order only for each key.
  * Rejected: reading before the pass is forwarded, and checking afterwards that the keys are unchanged. If one has

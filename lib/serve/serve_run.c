@@ -84,7 +84,8 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		if (!prepare(run, request, &owner))
 			continue;
 		batch->places[wanted] = (uint8_t)i;
-		batch->lookups[wanted++] = (struct lookup){ request->key, request->digest, owner, request->op == OP_SET };
+		batch->lookups[wanted++] =
+		    (struct lookup){ request->key, request->digest, owner, request->op == OP_SET };
 	}
 	if (wanted == 0)
 		return;

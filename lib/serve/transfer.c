@@ -179,7 +179,8 @@ compose_part(struct serve *serve, struct burst *burst, const struct transfer *tr
 		.refusals = &serve->facts.facts.refusals };
 	struct datagram datagram = { .pkt = spares_take(&burst->spares), .peer = part->peer };
 	const struct frame frame = { .datagram = &datagram, .count = part->count, .service = SERVICE_NATIVE,
-		.proven = true, .authenticated = part->authenticated, .client = part->client, .sequence = part->sequence };
+		.proven = true, .authenticated = part->authenticated, .client = part->client,
+		.sequence = part->sequence };
 	struct reply *replies = burst->replies + burst->reply_count;
 	uint32_t count;
 

@@ -107,7 +107,8 @@ chain_init(struct chain_pool *pool, struct chain *chain)
 	CHECK(pool->chains_left > 0);
 	open = pool->open + (size_t)2 * pool->lanes * --pool->chains_left;
 	memset(open, 0xff, sizeof *open * 2 * pool->lanes);
-	*chain = (struct chain){ .first = NONE, .last = NONE, .swept = NONE, .tails = open, .kept = open + pool->lanes };
+	*chain = (struct chain){ .first = NONE, .last = NONE, .swept = NONE, .tails = open,
+		.kept = open + pool->lanes };
 }
 
 static bool

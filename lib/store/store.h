@@ -434,7 +434,8 @@ uint32_t shard_live_in(struct shard *shard, uint8_t database, uint16_t slot) ON_
 /* Owner. A walk finds at most this many items of a scope. */
 uint64_t shard_held(const struct shard *shard, uint8_t scope) ON_WORKER;
 /* The next live item, or NULL when steps or positions are used up. */
-const struct item *shard_walk(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps) ON_WORKER;
+const struct item *shard_walk(struct shard *shard, const struct now *now, uint64_t *position,
+    uint32_t *steps) ON_WORKER;
 /* Takes back what has expired, was flushed or fenced; returns how many items. */
 uint32_t shard_expire(struct shard *shard, const struct now *now, uint64_t *position, uint32_t *steps) ON_WORKER;
 /* Owner. Evicts up to count (at most SHARD_EVICT_MAX) items by the store's own rule; returns how many. */

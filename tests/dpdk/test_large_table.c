@@ -130,7 +130,8 @@ a_cursor_holds_any_position_in_a_double(void **state)
 
 	(void)state;
 	walk_ask(&walk, &facts, WALK_NODE, &request);
-	assert_true(walk_advance(&walk, &facts, WALK_NODE, &(struct response){ .number = position, .client_flags = 1 }));
+	assert_true(walk_advance(&walk, &facts, WALK_NODE,
+	    &(struct response){ .number = position, .client_flags = 1 }));
 	walk = walk_of_cursor((uint64_t)(double)walk_cursor(&walk), true);
 	walk_ask(&walk, &facts, WALK_NODE, &request);
 	assert_true(request.handle == position && request.slot == 0 && walk.epoch == 2047);

@@ -322,8 +322,8 @@ run_workers(void)
 {
 	struct store_config store_config = { .shard_count = worker_count, .one_writer = one_writer,
 		.memory_bytes = 64 << 20, .items_max = 4096, .expected_item_size = 256, .secret = "store's secret.." };
-	struct serve_config config = { .worker_count = worker_count, .boot = 1, .version = "race", .connections_max = CONNECTIONS,
-		.protocols = { [SERVICE_RESP] = &lines_protocol } };
+	struct serve_config config = { .worker_count = worker_count, .boot = 1, .version = "race",
+		.connections_max = CONNECTIONS, .protocols = { [SERVICE_RESP] = &lines_protocol } };
 	uint64_t acknowledged = 0, doubtful = 0, sum = 0, large = 0;
 	struct serving *servings[WORKER_MAX];
 	struct error error;

@@ -515,7 +515,8 @@ static uint64_t
 number_at(uint32_t key)
 {
 	struct view name = view_text(names[key] + 1);
-	struct lookup lookup = { name, store_digest(store, name), slot_of_key(name) % store_writer_count(store), false };
+	struct lookup lookup = { name, store_digest(store, name),
+		slot_of_key(name) % store_writer_count(store), false };
 	struct now now = { mono_ns(), 1700000000000 + mono_ns() / NS_PER_MS, 0 };
 	const struct item *item;
 	char text[24] = { 0 };

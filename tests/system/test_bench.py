@@ -274,6 +274,8 @@ def test_two_workers_are_compared_with_one(programs):
     for load in ("GET", "SET", "10 % SET", "GET of one key"):
         for name in ("rte_hash", "compact"):
             assert len(table[f"{load}, {name}"]) == 4 and all(float(cell) > 0 for cell in table[f"{load}, {name}"])
+    for command in ("SET", "INCR", "HSET", "LPUSH"):
+        assert len(table[f"{command}, 20 million keys"]) == 4 and float(table[f"{command}, 2 million keys"][0]) > 0
     assert pages() == before
 
 

@@ -103,7 +103,8 @@ nic_print_config(const struct cli *cli, const struct plan *plan, const struct de
 		printf("spare_interface: \"%s\"\n", config_name(plan, spare));
 	printf("workers: %u\n", plan->workers);
 	if (plan->workers > 1)
-		printf("# Each worker writes a share of the keys, so transactions need hash tags, unless you set writers: one.\n");
+		printf("# Each worker writes a share of the keys, so transactions need hash tags. "
+		    "Avoid that with writers: one.\n");
 	if (placement.worker_count > 0)
 		printf("control_cpu: %d\nworker_cpus: %s\n", placement.control, workers);
 	if (cli->memory)

@@ -106,7 +106,8 @@ add_source(struct serve *serve, const struct burst *burst, const struct frame *f
 		return;
 	if (is_answered_here(burst, frame, place))
 		size = exchange_size(burst, place);
-	else if (mail || !op_has_key(request->op) || (frame->service != SERVICE_NATIVE && route_is_ours(serve, request->slot)))
+	else if (mail || !op_has_key(request->op) ||
+	    (frame->service != SERVICE_NATIVE && route_is_ours(serve, request->slot)))
 		return;
 	hot_add_source(own_hot(serve), burst->now.mono_ns, frame->datagram->peer.ip, NULL,
 	    (struct hot_sample){ { weight, (uint64_t)size * weight }, size });

@@ -124,6 +124,24 @@ def test_a_large_node_has_atomic_transactions_and_touches_little_memory(machine,
     assert resident_mib(node) < 300
 
 
+@needs_gib(17)
+def test_all_listings_reach_the_high_positions_of_a_large_table(machine):
+    options, keys = (*TWO, "--memory=16G", "--items-max=400000000"), {b"key%d" % number for number in range(60)}
+    node, client = start(machine, "batch", *options)
+    fill(client, len(keys))
+    cursors, in_steps = [0], []
+    while len(cursors) == 1 or cursors[-1] != 0:
+        [(cursor, found)] = client.pipeline().scan(cursors[-1], count=3).execute()
+        assert client.scan(cursors[-1], count=3) == (cursor, found)
+        cursors.append(cursor)
+        in_steps += found
+    assert max(cursors) > 1 << 28 and sorted(in_steps) == sorted(client.keys()) == sorted(keys)
+    assert client.randomkey() in keys and set(machine.cli("keys").stdout.encode().split()) == keys
+    client.save()
+    node.kill()
+    assert set(start(machine, "batch", *options)[1].keys()) == keys
+
+
 @needs_gib(23)
 @pytest.mark.parametrize("writers", ["auto", "one", "all"])
 def test_one_rte_hash_does_not_silently_replace_several(machine, writers):
@@ -133,7 +151,7 @@ def test_one_rte_hash_does_not_silently_replace_several(machine, writers):
     assert ("241 million keys" in node.log()) == (writers != "all"), node.log()
 
 
-@pytest.mark.parametrize("eviction", ["all", "none"])
+@pytest.mark.parametrize("eviction", ["all", pytest.param("none", marks=pytest.mark.long)])
 def test_one_writer_loads_all_that_several_full_ones_held(machine, eviction):
     options = "--workers=4", "--float-lcores", "--memory=48M", f"--eviction={eviction}"
     node, client = start(machine, "batch", *options, "--writers=all")
