@@ -104,7 +104,7 @@ race_read(void *argument)
 
 	reclaim_register();
 	while (!atomic_load(&race->stop)) {
-		struct lookup lookups[LOOKUP_BATCH_MAX];
+		struct lookup lookups[LOOKUP_BATCH_MAX] = { 0 };
 		const struct item *items[LOOKUP_BATCH_MAX];
 		struct known known[LOOKUP_BATCH_MAX];
 		char keys[LOOKUP_BATCH_MAX][16];

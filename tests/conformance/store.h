@@ -122,7 +122,7 @@ a_batch_over_two_shards_finds_each_key_where_it_belongs(void **state)
 {
 	struct store *store = new_store(small_config);
 	struct now now = at_ms(0);
-	struct lookup lookups[LOOKUP_BATCH_MAX];
+	struct lookup lookups[LOOKUP_BATCH_MAX] = { 0 };
 	const struct item *items[LOOKUP_BATCH_MAX];
 	char keys[LOOKUP_BATCH_MAX][8];
 	uint64_t expired;

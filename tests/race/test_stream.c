@@ -282,7 +282,7 @@ static uint64_t
 counter_value(uint32_t key)
 {
 	char name[16];
-	struct lookup lookup;
+	struct lookup lookup = { 0 };
 	const struct item *item;
 	struct now moment = now();
 	uint64_t expired = 0;
