@@ -788,11 +788,8 @@ ask_parse(struct burst *burst, struct frame *frame)
 
 	frame->boot = mail->ask->boot;
 	frame->count = 0;
-	for (uint64_t left = mail->ops; left != 0; left &= left - 1) {
-		const struct request *request = &mail->ask->requests[__builtin_ctzll(left)];
-
-		requests[frame->count++] = *request;
-	}
+	for (uint64_t left = mail->ops; left != 0; left &= left - 1)
+		requests[frame->count++] = mail->ask->requests[__builtin_ctzll(left)];
 }
 
 /* The response outlives the burst: its value is pinned, or copied. */

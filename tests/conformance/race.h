@@ -441,7 +441,8 @@ read_stored(void *argument)
 	struct filling *filling = argument;
 	struct prng prng = { 5 };
 	struct now now = at_ms(0);
-	uint32_t stored, position;
+	uint64_t position;
+	uint32_t stored;
 	char key[16];
 
 	reclaim_register();

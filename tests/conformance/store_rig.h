@@ -15,7 +15,7 @@
 #include "store/reclaim.h"
 #include "store/shard.h"
 
-static const struct store_config small_config = {
+[[maybe_unused]] static const struct store_config small_config = {
 	.shard_count = 2,
 	.memory_bytes = 8 << 20,
 	.items_max = 4000,
@@ -23,7 +23,7 @@ static const struct store_config small_config = {
 	.secret = "sixteen bytes..",
 };
 
-static const struct store_config one_shard = { .shard_count = 1, .memory_bytes = 16 << 20, .items_max = 13000 };
+[[maybe_unused]] static const struct store_config one_shard = { .shard_count = 1, .memory_bytes = 16 << 20, .items_max = 13000 };
 
 /* The table of all stores that are made from now on; NULL: the compact one. */
 static const struct keymap_ops *tested_table;
