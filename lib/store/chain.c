@@ -188,10 +188,11 @@ chain_sweep_take(struct chain_pool *pool, struct chain *chain, struct chain_chun
 	const uint32_t at = *link_behind(pool, chain, chain->swept);
 
 	CHECK(pool->record_words == 1);
-	if (at == NONE) {
+	if (at == NONE || chain->is_round_over) {
 		chain_sweep_restart(pool, chain);
 		return false;
 	}
+	chain->is_round_over = at == chain->last;
 	*taken = pool->chunks[at];
 	chain->count -= taken->end - taken->begin;
 	unlink_chunk(pool, chain, chain->swept, at);
@@ -217,5 +218,6 @@ void
 chain_sweep_restart(const struct chain_pool *pool, struct chain *chain)
 {
 	chain->swept = NONE;
+	chain->is_round_over = false;
 	memset(chain->kept, 0xff, sizeof *chain->kept * pool->lanes);
 }

@@ -47,6 +47,7 @@ struct chain_pool {
 struct chain {
 	uint32_t first, last; /* chunks */
 	uint32_t swept;       /* the last chunk that the sweep has passed, or none */
+	bool is_round_over;   /* the sweep has taken the last chunk. It would never catch up with those added since */
 	uint32_t *tails;      /* by lane: the chunk that takes new records, or none */
 	uint32_t *kept;       /* by lane: the chunk that takes the records which the sweep keeps, or none */
 	uint64_t count; /* records */

@@ -23,7 +23,8 @@
 	.secret = "sixteen bytes..",
 };
 
-[[maybe_unused]] static const struct store_config one_shard = { .shard_count = 1, .memory_bytes = 16 << 20, .items_max = 13000 };
+[[maybe_unused]] static const struct store_config one_shard = { .shard_count = 1, .memory_bytes = 16 << 20,
+	.items_max = 13000 };
 
 /* The table of all stores that are made from now on; NULL: the compact one. */
 static const struct keymap_ops *tested_table;

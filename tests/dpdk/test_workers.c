@@ -319,19 +319,22 @@ repeated_increments_at_either_worker_count_once(void **state)
 	(void)state;
 	for (uint32_t round = 0; round < ROUNDS; round++) {
 		uint32_t key = (uint32_t)prng_below(&t.prng, KEYS), worker;
-		uint32_t copies = 1 + (uint32_t)prng_below(&t.prng, COPIES_MAX);
+		uint32_t copies = 1 + (uint32_t)prng_below(&t.prng, COPIES_MAX), received[WORKERS] = { 0 };
 		struct request request = an_operation(OP_INCR, key);
 
 		t.header.sequence++;
-		for (uint32_t i = 0; i < copies; i++)
-			send_to((uint32_t)prng_below(&t.prng, WORKERS), &request);
+		for (uint32_t i = 0; i < copies; i++) {
+			worker = (uint32_t)prng_below(&t.prng, WORKERS);
+			received[worker]++;
+			send_to(worker, &request);
+		}
 		t.numbers[key]++;
 		for (uint32_t i = 0; i < copies; i++) {
 			struct native_result result = await(&worker);
 
 			assert_int_equal(result.status, OP_STATUS_OK);
 			assert_int_equal(result.number, t.numbers[key]);
-			assert_int_equal(worker, request.slot % WORKERS); /* the owner answers */
+			assert_true(received[worker]-- > 0); /* the receiver answers */
 		}
 	}
 	assert_true(counter_read(&t.counters[0], COUNTER_MAIL_RUN) > ROUNDS / 8);

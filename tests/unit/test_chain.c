@@ -171,6 +171,22 @@ sweeping_while_the_queue_moves_loses_nothing(void **state)
 	chain_pool_deinit(&pool);
 }
 
+static void
+a_round_ends_although_records_keep_coming(void **state)
+{
+	struct chain_pool pool = new_pool(1000, 1, 1);
+	struct chain_chunk chunk;
+	struct chain chain;
+	uint32_t steps = 0;
+
+	(void)state;
+	chain_init(&pool, &chain);
+	do
+		assert_true(chain_push(&pool, &chain, 0, &steps) && ++steps < 10);
+	while (chain_sweep_take(&pool, &chain, &chunk));
+	chain_pool_deinit(&pool);
+}
+
 /* A record is its own number, and each sweep moves it to the next lane, as the growth of a table does. */
 static void
 lanes_keep_their_records_and_about_the_order(void **state)
@@ -220,6 +236,7 @@ main(void)
 		cmocka_unit_test(a_sweep_keeps_the_order_and_gives_chunks_back),
 		cmocka_unit_test(records_behind_the_oldest_are_found_across_chunks),
 		cmocka_unit_test(sweeping_while_the_queue_moves_loses_nothing),
+		cmocka_unit_test(a_round_ends_although_records_keep_coming),
 		cmocka_unit_test(lanes_keep_their_records_and_about_the_order),
 	};
 
