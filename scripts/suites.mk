@@ -20,7 +20,7 @@ SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster co
   tls transactions writers logins reference readme refusals any_node users users_commands users_peers redis_flags \
   sealed patches nic_server incident busy keyless_transactions command_order migrate_safety sentinel boot_ids \
   large_elements large_messages large_items large_jobs budgets empty_key setup manual doors import redis_files \
-  safe_cluster)
+  safe_cluster memcached_datagrams)
 
 test: ## what CI runs, with fixed seeds; up to 25 minutes
 	@scripts/deps test

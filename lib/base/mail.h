@@ -9,14 +9,11 @@
  *   2. The other worker runs them as one more frame of its burst.
  *   3. The mail returns to its home (`done`) and is freed.
  * Variants:
- *   - TCP connections, and native frames for other workers: the mail refers to the parsed requests of an ask
- *     (proto/ask.h), which also takes the responses. Any other mail has a copy of its datagram.
- *   - memcached datagrams are answered in order, in one reply. So the mail visits one worker after the other:
- *     `first_op` says where to continue, and `reply` holds the text so far. The last worker answers the client.
+ *   - Passes, and native frames for other workers: the mail refers to the parsed requests of an ask (proto/ask.h),
+ *     which also takes the responses. Any other mail has a copy of its datagram.
  *   - Keys of other nodes: the home worker sends the mail to the control core (MAIL_CORE), which asks the owners
  *     (forward/forward.h). For native frames the owners' frames return in `reply`, and the home worker sends them to
- *     the client (`answered`). For memcached the responses return in `answers`, and the home worker continues with
- *     the datagram.
+ *     the client (`answered`).
  *   - Requests that other nodes send to this one: the control core is the home of these mails (`forwarded`). A worker
  *     that finds another node's key among them reports it in `stale`. It never forwards them again.
  * Threads: one thread at a time holds a mail, except for `progressed`. The release and acquire of the mailbox's ring
@@ -36,15 +33,13 @@
 
 enum {
 	/*
-	 * Room for the reply that a memcached frame has accumulated before it travels. 2 KiB was too small for two gets
-	 * of 900 B before a write of another worker's key. Mails are reused last in, first out, so only the few that
-	 * are in use at once have their pages touched.
+	 * Room for the values of responses that stand in no item. Mails are reused last in, first out, so only the few
+	 * that are in use at once have their pages touched.
 	 */
 	MAIL_REPLY_MAX = 16384,
 	/* In a cluster: the longest reply to a frame, with each result in its own frame after two length bytes. */
 	MAIL_REPLY_CLUSTER = FRAME_OPS_MAX * (UDP_PAYLOAD_MAX + 2) + MAIL_REPLY_MAX,
-	/* A memcached operation grows by up to 48 bytes in native form. Pages are mapped on first use. */
-	MAIL_PAYLOAD_MAX = DATAGRAM_LEN_MAX + 64,
+	MAIL_PAYLOAD_MAX = DATAGRAM_LEN_MAX + 64, /* pages are mapped on first use */
 	/* How many of MAILS_MAX may wait for other nodes. The rest is reserved for mails to other workers. */
 	MAIL_FOREIGN_MAX = MAILS_MAX / 4 * 3,
 	/* How many may hold frames of connections that this worker does not know. Anybody can send such frames. */
@@ -84,7 +79,6 @@ struct mail_step {
 	bool stays_flat; /* an earlier attempt exceeded the step's limits by converting a collection to pages */
 };
 
-struct answers; /* proto/answers.h */
 struct ask;     /* proto/ask.h */
 struct repl_job; /* proto/repl_job.h */
 
@@ -118,11 +112,9 @@ struct mail {
 	uint64_t ran;        /* operations that a worker ran before it passed the mail on with `asks` */
 	uint64_t stale;      /* forwarded: operations whose keys are not this node's */
 	uint64_t missed;     /* forwarded: nothing was run, as these operations need read repair (serve/repair.h) */
-	struct answers *answers; /* memcached: other nodes' responses; NULL: none */
 	_Atomic bool *lent;  /* if set, the answers are in the core's memory until *lent is cleared; else in `reply` */
 	uint32_t reply_len;  /* bytes of `reply` that are used */
-	uint8_t first_op;    /* the requests before this one have been answered; memcached: in `reply` */
-	uint8_t reply_state; /* memcached's composer: whether output was left out; 0 at first */
+	uint8_t first_op;    /* the requests before this one have been answered */
 	bool answered;       /* native: `reply` has response frames, which the home worker sends */
 	bool done;           /* the mail is returning to its home */
 
@@ -153,13 +145,12 @@ mail_reset(struct mail *mail)
 	mail->ops = mail->asks = mail->ran = mail->stale = mail->missed = mail->target = mail->flush_epoch = 0;
 	mail->ask = NULL;
 	mail->job = NULL;
-	mail->answers = NULL;
 	mail->lent = NULL;
 	mail->room_since_ns = mail->room_wanted = mail->stamp = 0;
 	mail->step = (struct mail_step){ 0 };
 	mail->reply_len = 0;
 	mail->payload_len = 0;
-	mail->first_op = mail->reply_state = mail->key.algorithm = 0;
+	mail->first_op = mail->key.algorithm = 0;
 	mail->budget = MAIL_RUNNING;
 	mail->done = mail->local = mail->forwarded = mail->near = mail->slots_true = false;
 	mail->repaired = mail->answered = mail->flush_failed = false;

@@ -1,4 +1,4 @@
-/* Requests of connections, the batches that carry them and memcached datagrams, and the owner's half of that. */
+/* Requests of passes, the batches that carry them, and the owner's half of that. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -193,15 +193,13 @@ forward_ask_next(struct forward *forward, struct now now, struct forward_job *jo
 struct call_record
 forward_ask_compose(struct forward *forward, struct now now, const struct forward_call *call)
 {
-	const struct request *requests = call->job->ask ? call->job->ask->requests : forward->requests;
+	const struct request *requests = call->job->ask->requests;
 	struct writer out = writer_of(forward->batch + CALL_RECORD_LEN, LINK_MESSAGE_MAX - CALL_RECORD_LEN);
 	struct call_record record = { .kind = CALL_BATCH, .hops = 1, .call = call->id,
 		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = call->ops };
 
 	record.flags = forward->first_job == forward->last_job ? CALL_PACED | CALL_EAGER : CALL_PACED;
 	record.flags |= call->parts_len > 0 ? CALL_LONG : 0;
-	if (call->job->memcached)
-		forward_memcached_parse(forward, now, call->job);
 	batch_head_compose(&out, (uint32_t)__builtin_popcountll(call->ops), now);
 	for (uint64_t left = call->ops; left != 0; left &= left - 1) {
 		uint32_t i = (uint32_t)__builtin_ctzll(left);

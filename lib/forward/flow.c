@@ -105,7 +105,7 @@ forward_flow_held(struct forward *forward, struct now now, uint64_t from, const 
 {
 	struct forward_call *call = forward_call_find(forward, record->call);
 
-	if (!call || call->member != from || !forward_uses_batches(call->job) || !forward->ring) {
+	if (!call || call->member != from || !call->job->ask || !forward->ring) {
 		forward->counters.late++;
 		return;
 	}
@@ -119,14 +119,13 @@ forward_flow_held(struct forward *forward, struct now now, uint64_t from, const 
 bool
 forward_flow_outlives_deadline(const struct forward_call *call)
 {
-	return call->job->ask && call->flow.held && (call->state != FORWARD_HELD || call->job->turns < TURNS_MAX);
+	return call->flow.held && (call->state != FORWARD_HELD || call->job->turns < TURNS_MAX);
 }
 
 static void
 begin_transfer(struct forward *forward, struct now now, struct forward_call *call, uint32_t bytes)
 {
-	/* Numbered datagrams keep their deadlines, because memcached.c finds the oldest one by its deadline. */
-	if (call->job->ask ? forward_flow_outlives_deadline(call) : call->job->sequence == 0)
+	if (forward_flow_outlives_deadline(call))
 		forward_extend(forward, now, call->job);
 	call->job->turns += call->state == FORWARD_HELD;
 	unlink_call(&forward->flow, call);
@@ -162,7 +161,7 @@ may_pull(struct forward *forward, const struct forward_call *call)
 {
 	if (*call->flow.window >= FLOW_PULL_WINDOW)
 		return false;
-	if (!call->job->ask || !is_memory_low(forward) || lacks_one_message(call))
+	if (!is_memory_low(forward) || lacks_one_message(call))
 		return true;
 	if (!forward->flow.favoured)
 		forward->flow.favoured = call->job;
@@ -214,7 +213,7 @@ forward_flow_step(struct forward *forward, struct now now)
 void
 forward_flow_timed_out(struct forward *forward, const struct forward_call *call)
 {
-	if (call->flow.charge > 0 && call->job->ask) /* a datagram may have had only the rest of its timeout */
+	if (call->flow.charge > 0)
 		forward->flow.silent[call->flow.node / 64] |= 1ull << call->flow.node % 64;
 }
 

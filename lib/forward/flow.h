@@ -23,8 +23,6 @@
  *   blocks only one job, the favoured one, continues to pull, and so do jobs that lack only one message.
  * Deadlines: a job's deadline starts again when an answer arrives for it, or for a call that is ahead of it at the same
  *   member. A held call has no deadline. It fails when a transfer to or from its member times out.
- * Datagrams: memcached's large values are pulled in the same way, but are kept outside the blocks. A datagram keeps
- *   its deadline while it is held, because its client does not wait long, and nothing slows that client down.
  * Rejected: reading large values again when there is room. A pipeline or a transaction would then see later writes.
  * Threads: the control core's. Bounds: a window is exceeded by at most one message.
  */

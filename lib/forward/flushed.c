@@ -46,7 +46,7 @@ forward_absent(struct forward *forward, uint64_t members[FORWARD_ABSENT_MAX])
 static bool
 may_repeat(const struct forward_job *job)
 {
-	return job->ask || job->memcached || job->mail->home == MAIL_HOME_LOCAL;
+	return job->ask || job->mail->home == MAIL_HOME_LOCAL;
 }
 
 void
@@ -94,7 +94,7 @@ must_flush_here_again(const struct forward *forward, const struct forward_job *j
 {
 	const struct mail *mail = job->mail;
 
-	if (job->ask || job->memcached || !(job->flush_copied || forward->ring->table.copied))
+	if (job->ask || !(job->flush_copied || forward->ring->table.copied))
 		return false;
 	return mail->flush_failed || (mail->flush_epoch != 0 && mail->flush_epoch != job->flush_epoch);
 }
@@ -106,7 +106,7 @@ forward_flush_next(struct forward *forward, struct now now, struct forward_job *
 
 	if (is_round_over(forward, job)) {
 		extend_flush(forward, now, job);
-		job->mail->flush_failed = !job->ask && !job->memcached;
+		job->mail->flush_failed = !job->ask;
 		job->flush_epoch = 0;
 		forward_ask_all(forward, job, ops);
 		if (job->calls)
@@ -165,7 +165,7 @@ void
 forward_flush_finish(struct forward *forward, struct forward_job *job)
 {
 	struct mail *mail = job->mail;
-	bool flushed_here = !job->memcached && !job->ask && mail->flush_epoch != 0;
+	bool flushed_here = !job->ask && mail->flush_epoch != 0;
 
 	if (mail->flush_failed || (flushed_here && is_split(forward, job, mail->flush_epoch)) ||
 	    (forward->ring && is_split(forward, job, forward->ring->topology.epoch)))
@@ -218,7 +218,7 @@ find_refused(struct now now, const struct forward_call *call, uint64_t ops, cons
 
 	if (record->status != OP_STATUS_OK)
 		return ops;
-	bits = forward_uses_batches(job) ? refused_in_batch(now, record->body) : refused_in_frames(record->body);
+	bits = job->ask ? refused_in_batch(now, record->body) : refused_in_frames(record->body);
 	return ops & (bits | record->stale);
 }
 

@@ -21,10 +21,6 @@ forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to)
 void
 forward_set_status(struct forward_job *job, uint64_t ops, enum op_status status)
 {
-	if (job->memcached) {
-		forward_memcached_set_status(job, ops, status);
-		return;
-	}
 	if (job->ask) {
 		forward_ask_set_status(job, ops, status);
 		return;
@@ -134,10 +130,9 @@ count_told(struct forward *forward, const struct forward_job *job)
 {
 	struct forward_counters *counters = &forward->counters;
 
-	for (uint64_t left = job->memcached ? job->answers->ops : job->told; left != 0; left &= left - 1) {
+	for (uint64_t left = job->told; left != 0; left &= left - 1) {
 		uint32_t op = (uint32_t)__builtin_ctzll(left);
-		uint8_t status = job->memcached ? job->answers->responses[op].status :
-		    job->ask ? job->ask->responses[op].status : job->statuses[op];
+		uint8_t status = job->ask ? job->ask->responses[op].status : job->statuses[op];
 
 		counters->owner_dead += status == OP_STATUS_OWNER_DEAD;
 		counters->owner_timeout += status == OP_STATUS_OWNER_TIMEOUT;
@@ -161,7 +156,7 @@ put_statuses(struct mail *mail, const struct forward_job *job)
 	mail->reply_len = (uint32_t)(out.at - mail->reply);
 }
 
-/* The mail goes home with what it has; a memcached frame is then run there. */
+/* The mail goes home with what it has. */
 static void
 go_home(struct forward *forward, struct forward_job *job)
 {
@@ -170,12 +165,10 @@ go_home(struct forward *forward, struct forward_job *job)
 	count_told(forward, job);
 	if (job->told != 0 && !job->ask)
 		put_statuses(mail, job);
-	if (job->memcached)
-		forward_memcached_finish(job);
 	if (job->ask)
 		forward_ask_finish(forward, job);
-	mail->done = !job->memcached;
-	mail->answered = !job->memcached && !job->ask && mail->home < MAIL_HOME_LOCAL;
+	mail->done = true;
+	mail->answered = !job->ask && mail->home < MAIL_HOME_LOCAL;
 	forward_mail_to(forward, mail, mail->home);
 }
 
@@ -195,7 +188,7 @@ forward_finish_if_done(struct forward *forward, struct now now, struct forward_j
 		forward_flush_next(forward, now, job);
 	while (!job->calls && job->ask && forward_ask_next(forward, now, job))
 		;
-	if (!job->calls && !(job->memcached && forward_memcached_next(forward, now, job)))
+	if (!job->calls)
 		job_finish(forward, now, job);
 }
 
@@ -221,8 +214,6 @@ parse(struct forward *forward, struct now now, const struct forward_job *job)
 {
 	uint32_t count;
 
-	if (job->memcached)
-		return forward_memcached_parse(forward, now, job);
 	if (job->ask)
 		return forward_ask_parse(forward, job);
 	if (!forward_parse(forward, now, job->mail, &count))
@@ -278,7 +269,7 @@ forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t membe
 static bool
 repeats_write(const struct forward_job *job, uint64_t ops)
 {
-	return job->ask ? ops & (job->ask->unsure | job->doubtful) : job->memcached && (ops & job->doubtful);
+	return job->ask && (ops & job->ask->unsure);
 }
 
 /* A process that is younger than the first try may have loaded the write from its disk, where outcomes are not kept. */
@@ -287,7 +278,7 @@ may_have_forgotten(const struct forward *forward, const struct forward_job *job,
 {
 	const uint64_t restarted_ns = forward->restarted_ns[forward->ring->topology.members[position].index];
 
-	return restarted_ns > (job->ask ? job->ask->forwarded_ns : job->start_ns);
+	return restarted_ns > job->ask->forwarded_ns;
 }
 
 /* Calls for requests [0, count) in forward->requests of the operations `ops`, one for each owner. */
@@ -327,8 +318,8 @@ forward_ask_owners(struct forward *forward, struct now now, struct forward_job *
 	}
 }
 
-void
-forward_note_kinds(struct forward *forward, struct forward_job *job, uint32_t count)
+static void
+note_kinds(struct forward *forward, struct forward_job *job, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) {
 		const struct request *request = &forward->requests[i];
@@ -348,7 +339,7 @@ job_start(struct forward *forward, struct now now, struct forward_job *job)
 	struct mail *mail = job->mail;
 	uint32_t count = parse(forward, now, job);
 
-	forward_note_kinds(forward, job, count);
+	note_kinds(forward, job, count);
 	forward_note_settled(forward, count);
 	forward->counters.asked += count;
 	if (!forward->ring) {
@@ -369,8 +360,6 @@ refuse_slot(struct forward *forward, struct mail *mail)
 {
 	struct forward_job job = { .mail = mail, .ask = mail->ask };
 
-	if (mail->service == SERVICE_MEMCACHED)
-		forward_memcached_open(&job);
 	forward_set_status(&job, mail->ops, OP_STATUS_BUSY_FORWARD_QUEUE);
 	go_home(forward, &job);
 }
@@ -386,15 +375,10 @@ forward_take(struct forward *forward, struct now now, struct mail *mail)
 		return;
 	}
 	job = job_take(forward, now, mail);
-	if (!job) {
-		refuse_slot(forward, mail);
-	} else if (mail->service == SERVICE_MEMCACHED) {
-		forward_memcached_open(job);
-		forward_memcached_start(forward, now, job);
-		forward_finish_if_done(forward, now, job);
-	} else {
+	if (job)
 		job_start(forward, now, job);
-	}
+	else
+		refuse_slot(forward, mail);
 }
 
 /* --- what calls come to ---------------------------------------------------------------------- */
@@ -468,8 +452,6 @@ keep_results(struct forward *forward, struct now now, struct forward_call *call,
 
 	if (job->ask)
 		return forward_ask_results(forward, now, job, ops, body);
-	if (job->memcached)
-		return forward_memcached_results(forward, now, job, ops, body);
 	return keep_frames(job->mail, body) ? ops : 0;
 }
 
@@ -482,7 +464,7 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 		forward_call_fail(forward, call, ops, record->status);
 		return;
 	}
-	if ((ops & call->job->doubtful) && forward_has_level_refusal(now, call->job, record->body)) {
+	if ((ops & call->job->doubtful) && record->body.len > 0 && forward_has_level_refusal(record->body)) {
 		/* frames are passed on whole or not at all */
 		forward_results_lost(call->job, ops, OP_STATUS_BUSY_BEHIND_FAILURE);
 		return;
@@ -505,7 +487,7 @@ forward_answer(struct forward *forward, struct now now, uint64_t from, const str
 		return;
 	}
 	job = call->job;
-	batch = forward_uses_batches(job);
+	batch = job->ask != NULL;
 	if (record->body.len > 0 && ((record->kind == CALL_BATCH_ANSWER) != batch || (!batch && !frames_fit(record->body)))) {
 		forward->counters.malformed++;
 		return;
@@ -546,13 +528,12 @@ find_repeatable(struct forward *forward, struct now now, const struct forward_ca
 	 * The owner has executed the whole batch, and held only its large values (flow.h). Asked again, these reads would
 	 * see the batch's later writes. A connection's worker knows which of them it may repeat (serve/ask.h).
 	 */
-	if (call->has_results && forward_uses_batches(job))
+	if (call->has_results && job->ask)
 		return 0;
 	count = parse(forward, now, job);
 	if (forward->ring && forward->ring->exact && !job->ask && (call->ops & job->flushes) == 0 && forward_is_numbered(forward, count, call->ops)) {
 		job->doubtful |= call->ops & ~job->reads;
-		/* memcached promises the order of a frame. */
-		return job->memcached ? forward_repeatable(forward, count, call->ops) : call->ops;
+		return call->ops;
 	}
 	return forward_repeatable(forward, count, call->ops) & job->reads;
 }

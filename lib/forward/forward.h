@@ -13,12 +13,9 @@
  *             -> Waiting  the member does not own the keys: its table or ours is behind
  *             -> Queued   lost with the member's life, and only reads (writes: OWNER_TIMEOUT)
  *     Waiting -> Queued   our table has moved, or FORWARD_RETRY_NS passed: to whom owns it then
- *   A job ends when all its calls have, or at its deadline. For a connection that runs only while nothing arrives.
+ *   A job ends when all its calls have, or at its deadline. For an ask that runs only while nothing arrives.
  *   Native mails: a call carries the client's frame; response frames are kept as they come.
- *   memcached datagrams (memcached.c): commands go to their owners in batches, as asks do, and responses become the
- *   mail's `answers`. Commands before a flush are sent before it, and those behind it after it. Where slots have
- *   replicas, writes are numbered here, so that they can be retried at the next leader.
- *   Mails of asks (ask.c), for connections: the requests are the ask's own, and go to their owners in
+ *   Mails of asks (ask.c), for passes: the requests are the ask's own, and go to their owners in
  *   batches (proto/peer/batch.h); responses go into the ask, and their values into blocks that are lent until the worker
  *   has composed. For another node's requests there is an ask of our own, which the workers run.
  * What an operation that was not answered comes to: OWNER_DEAD, the owner is dead and was asked
@@ -32,7 +29,7 @@
  * Invariants (forward_check): 1. a job has at least one call, or is gone. 2. calls of one job ask
  *   for different operations, flushes apart. 3. jobs ascend by deadline. 4. no answer is put aside unless a member is clogged.
  * Bounds: FORWARD_JOBS_MAX mails wait, FORWARD_CALLS_MAX calls are out, FORWARD_MAILS_MAX of other
- *   nodes' frames are with our workers, FORWARD_LOANS large memcached replies are gathered, FORWARD_BLOCKS bytes
+ *   nodes' frames are with our workers, FORWARD_BLOCKS bytes
  *   of batches are kept; what is beyond is answered BUSY at once. Long values have half as much, and one more.
  */
 #ifndef FORWARD_FORWARD_H
@@ -54,9 +51,6 @@ enum {
 	FORWARD_CALLS_MAX = 4096,
 	FORWARD_MAILS_MAX = 512,
 	FORWARD_NOTICES_MAX = 1024,
-	/* memcached's large values: what does not fit a mail's reply has a loan. */
-	FORWARD_LOANS = 8,
-	FORWARD_LOAN_SIZE = SPARE_MAX * 1408, /* more cannot be answered over UDP */
 	/* Batches of requests with our workers, and responses that workers compose: at most 32 of the largest. */
 #ifdef MUTATIONS
 	FORWARD_BLOCKS = 16 << 20, /* simulated nodes start by the million */
@@ -110,7 +104,7 @@ struct forward_job {
 	uint64_t start_ns, deadline_ns;
 	uint64_t epoch;             /* of the table before its first try */
 	uint64_t reads, flushes;            /* operations, of those kinds */
-	uint64_t doubtful;                  /* writes that may have been executed: they were asked for, and then again */
+	uint64_t doubtful;                  /* native writes that may have been executed: they were asked for, and then again */
 	uint64_t flush_epoch;               /* of the table by which flushes were asked of all; 0: none was */
 	uint64_t flush_round;               /* the flush that is under way, if it may be repeated (flushed.c) */
 	bool flush_copied;                  /* the round's table has replicas */
@@ -118,13 +112,8 @@ struct forward_job {
 	bool flush_failed;                  /* a member has failed the round for good */
 	uint64_t told;                      /* operations whose status stands below */
 	uint8_t statuses[FRAME_OPS_MAX];
-	/* memcached */
-	bool memcached;                     /* the mail has a memcached datagram */
-	uint64_t sequence;                  /* number of its first command, if writes are numbered; else 0 */
-	uint32_t bytes_used, bytes_size;    /* behind answers */
-	uint64_t later;                     /* operations of later stages; of an ask, of later messages */
-	struct answers *answers;
 	/* asks */
+	uint64_t later;                     /* operations of later messages */
 	uint32_t turns;                     /* large requests that were sent since the last result (flow.h) */
 	struct ask *ask;
 	struct forward_piece *pieces;       /* what values of its responses stand in */
@@ -208,14 +197,11 @@ struct forward {
 	uint64_t clogged[FORWARD_CLOGGED_MAX]; /* members whose answers wait until again_ns */
 	uint32_t clogged_count;
 	uint64_t again_ns;
-	uint64_t sequence;                /* the last one that a memcached job got */
 	/* the message last handed out */
 	enum { FORWARD_NOTHING, FORWARD_NOTICE, FORWARD_HOME, FORWARD_BATCH, FORWARD_CALL } posting;
 	uint8_t head[CALL_RECORD_LEN];
 	uint64_t posting_member;          /* whom it is for */
 	struct request *requests;         /* scratch: FRAME_OPS_MAX */
-	uint8_t *loans;                   /* FORWARD_LOANS of FORWARD_LOAN_SIZE */
-	_Atomic bool lent[FORWARD_LOANS]; /* cleared by the worker whose mail it was */
 	struct blocks blocks;
 	struct forward_lent *lents;
 	uint32_t lent_count;              /* of them out, or not known to be back */

@@ -17,7 +17,7 @@ forward_init(struct forward *forward, const struct forward_config *config)
 	forward->notices = calloc(FORWARD_NOTICES_MAX, sizeof *forward->notices);
 	forward->requests = calloc(FRAME_OPS_MAX, sizeof *forward->requests);
 	if (!mail_pool_init(&forward->mails, MAIL_HOME_CORE, FORWARD_MAILS_MAX, sizeof(struct forward_frame),
-	    MAIL_REPLY_CLUSTER) || !forward_memcached_init(forward) || !forward_ask_init(forward) || !forward->jobs ||
+	    MAIL_REPLY_CLUSTER) || !forward_ask_init(forward) || !forward->jobs ||
 	    !forward->calls || !forward->notices || !forward->requests) {
 		forward_deinit(forward);
 		return false;
@@ -38,7 +38,6 @@ forward_deinit(struct forward *forward)
 {
 	forward_parts_expire(forward, NULL);
 	mail_pool_deinit(&forward->mails);
-	forward_memcached_deinit(forward);
 	forward_ask_deinit(forward);
 	free(forward->jobs);
 	free(forward->calls);
@@ -71,6 +70,6 @@ forward_check(const struct forward *forward)
 		check_job(job);
 	}
 	for (const struct forward_call *call = forward->flow.first; call; call = call->flow.after)
-		CHECK(call->flow.held && call->flow.charge == 0 && call->job && forward_uses_batches(call->job));
+		CHECK(call->flow.held && call->flow.charge == 0 && call->job && call->job->ask);
 	CHECK(forward->clogged_count > 0 || (!forward->home_aside.first && !forward->asks_aside.first));
 }

@@ -113,7 +113,7 @@ record_of(struct forward *forward, struct now now, const struct forward_call *ca
 {
 	const struct mail *mail = call->job->mail;
 
-	if (forward_uses_batches(call->job))
+	if (call->job->ask)
 		return forward_ask_compose(forward, now, call);
 	return (struct call_record){ .kind = CALL_ASK, .hops = 1, .call = call->id,
 		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = call->ops,

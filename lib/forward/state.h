@@ -1,8 +1,7 @@
 /*
  * state.h - internal interface of lib/forward: forward.c (jobs), calls.c, init.c (setup and teardown), post.c (outgoing
- *   messages), memcached.c (jobs of memcached frames), ask.c (jobs of connections' asks), flow.c and held.c (flow
- *   control), parts.c (long values), owner.c (other nodes' frames), flushed.c and repair.c. forward.h defines
- *   *job* and *call*.
+ *   messages), ask.c (jobs of asks), flow.c and held.c (flow control), parts.c (long values), owner.c (other nodes'
+ *   frames), flushed.c and repair.c. forward.h defines *job* and *call*.
  *
  * Threads: none. Memory: struct forward's. Only this folder includes this header.
  */
@@ -10,18 +9,10 @@
 #define FORWARD_STATE_H
 
 #include "forward/forward.h"
-#include "proto/answers.h"
 #include "proto/native/native.h"
 #include "proto/peer/batch.h"
 
 /* forward.c */
-
-/* Whether the job's calls are batches. Otherwise they carry the client's native frame. */
-static inline bool
-forward_uses_batches(const struct forward_job *job)
-{
-	return job->ask || job->memcached;
-}
 
 /* Parses the mail's operations into forward->requests. Returns false if the frame cannot be run. */
 bool forward_parse(struct forward *forward, struct now now, struct mail *mail, uint32_t *count);
@@ -57,7 +48,6 @@ struct forward_call *forward_call_add(struct forward *forward, struct forward_jo
 /* Makes calls to the owners of `ops`. The job's `count` requests must be in forward->requests. */
 void forward_ask_owners(struct forward *forward, struct now now, struct forward_job *job, uint32_t count,
     uint64_t ops);
-void forward_note_kinds(struct forward *forward, struct forward_job *job, uint32_t count);
 /* Makes calls to one member, in the job's protocol. */
 void forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Sets the status of operations, whatever it was before. */
@@ -86,24 +76,6 @@ void forward_call_release(struct forward *forward, struct forward_call *call);
 /* Removes a call from its job. If the call is in a queue, the queue frees it later. */
 void forward_call_end(struct forward *forward, struct forward_call *call);
 
-/* memcached.c */
-
-bool forward_memcached_init(struct forward *forward);
-void forward_memcached_deinit(struct forward *forward);
-/* Parses the frame into forward->requests, and returns the number of requests. */
-uint32_t forward_memcached_parse(struct forward *forward, struct now now, const struct forward_job *job);
-/* Sets up the job's answers inside its mail. */
-void forward_memcached_open(struct forward_job *job);
-void forward_memcached_start(struct forward *forward, struct now now, struct forward_job *job);
-void forward_memcached_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
-/* Reads the responses from a batch. Returns those of `ops` that had one. */
-uint64_t forward_memcached_results(struct forward *forward, struct now now, struct forward_job *job, uint64_t ops,
-    struct view body);
-/* Call when all calls of the job have ended. Returns whether it has made further calls. */
-bool forward_memcached_next(struct forward *forward, struct now now, struct forward_job *job);
-/* Attaches the answers to the mail before it returns home. */
-void forward_memcached_finish(const struct forward_job *job);
-
 /* post.c */
 
 /* Queues a record without a body. False: too many are queued. */
@@ -120,7 +92,7 @@ uint32_t forward_ask_parse(struct forward *forward, const struct forward_job *jo
 void forward_ask_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
 /* Makes a call for the requests of one owner. Requests that do not fit its message are sent later. */
 void forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* Composes a call's record in forward->batch, from the requests of a connection or of a memcached frame. */
+/* Composes a call's record in forward->batch. */
 struct call_record forward_ask_compose(struct forward *forward, struct now now, const struct forward_call *call);
 /* Reads the responses from an answer. Returns those of `ops` that had one. */
 uint64_t forward_ask_results(struct forward *forward, struct now now, struct forward_job *job, uint64_t ops,
@@ -247,8 +219,8 @@ void forward_note_absent(struct forward *forward, uint64_t member);
 
 /* refused.c */
 
-/* Whether the body of an answer refuses a write because of its consistency level. */
-bool forward_has_level_refusal(struct now now, const struct forward_job *job, struct view body);
+/* Whether the response frames of an answer refuse a write because of its consistency level. */
+bool forward_has_level_refusal(struct view body);
 
 /* repair.c */
 

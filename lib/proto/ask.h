@@ -1,5 +1,5 @@
 /*
- * ask.h - requests of a connection's pass that others are to run: another worker, or another node.
+ * ask.h - requests of a pass that others are to run: another worker, or another node.
  *
  * Purpose: a pass whose requests are not all this worker's to run waits as a whole: those of others are asked for, all
  *   at once; when all have come home, the pass is run with their responses in place. So replies keep
@@ -8,6 +8,7 @@
  *   requests are meant. Who runs one writes responses[i], and pins the item its value stands in or copies it into the
  *   mail's reply. The home worker lets go of the mail as soon as it is home, of all else when it has composed the replies.
  *   For another node's requests the control core has asks of its own (forward/forward.h), which its workers run likewise.
+ *   A memcached datagram is a pass without a connection (serve/datagram_pass.h).
  *   The requests of native frames travel in an ask too (serve/transfer.h).
  *   Answers that wait for a commit are kept in an ask as well, though nobody is asked (serve/commit_wait.h).
  * Threads: requests are written before the mails are sent and read-only until all are home; responses[i] belongs to who has the
@@ -31,6 +32,13 @@ enum ask_place {
 	ASK_ALONE = 0, /* the connection has no other pass under way */
 	ASK_AHEAD,     /* it was started without waiting for those before it, or may be followed by such passes */
 	ASK_PARKED,    /* it waits for those before it */
+};
+
+/* What the reply to a memcached datagram needs of its frame. */
+struct ask_sender {
+	struct endpoint peer;
+	uint16_t request_id;
+	uint8_t verdict;
 };
 
 struct ask {
@@ -66,10 +74,14 @@ struct ask {
 	uint64_t forwarded_ns;     /* when the control core first had it, by that core's clock; 0: never */
 	uint8_t repeats;           /* how often that was done */
 	bool abandoned;            /* the connection is gone, and has left what follows */
+	bool is_counted;           /* a datagram that has waited since its arrival, and counts in asks.datagrams */
 	uint16_t boot;             /* as in struct frame */
 	uint8_t service;           /* the pass's protocol */
 	uint8_t *bytes;            /* the pass's input; NULL: empty */
-	struct stream_state state;
+	union {
+		struct stream_state state; /* of an abandoned connection */
+		struct ask_sender sender;  /* SERVICE_MEMCACHED */
+	};
 	struct stream_body *body;  /* ASK_AHEAD: always its own */
 	struct request *requests;  /* views into bytes, blocks and items that stay */
 	struct response *responses;

@@ -112,7 +112,6 @@ enum request_option {
 	REQUEST_RENEW = 16384,    /* INCR, DECR: a number that is there has expiry `handle` from now on */
 	REQUEST_NEW_CAS = 1 << 15, /* an item that is stored has the CAS value request_new_cas() */
 	REQUEST_EMPTY = 1 << 16,   /* DELETE: store an empty value instead, with `client_flags` and `expiry_ms` */
-	REQUEST_WAS_READ = 1 << 19, /* ANSWERED, in a datagram: the operation that another node answered was a read */
 	/* RESP */
 	REQUEST_TTL_ADD = 1 << 20, /* TOUCH: `expiry_ms` milliseconds are added to the present expiry (with TTL_SOME) */
 	REQUEST_PAST = 1 << 25,    /* TOUCH, GAT: an expiry that has passed deletes at once */
@@ -311,11 +310,10 @@ struct frame {
 	uint8_t verdict;      /* native: enum native_verdict; others 0 */
 	bool proven;          /* the source owns its address: replies may be larger than the request */
 	bool authenticated;   /* native: carries a tag */
-	bool travels;         /* memcached: goes on at worker `travel_to` from request `travel_from` */
+	bool is_put_off;      /* none of its mail runs in this round (serve/run_pace.c) */
 	bool uncommitted;     /* it wrote to this worker's shard, or read what is staged there (serve/commit_wait.h) */
-	bool rereads;         /* streams: its reads with REQUEST_FOREIGN must go to their owners (serve/isolation.h) */
-	uint8_t travel_to;
-	uint16_t travel_from;
+	bool rereads;         /* passes: its reads with REQUEST_FOREIGN must go to their owners (serve/isolation.h) */
+	uint16_t paused_at;   /* where its mail continues, if that is paused or put off */
 	uint64_t stamp;       /* of a request that is timed (serve/timing.h); 0: none is */
 	/* native */
 	uint64_t client, sequence, cookie;
@@ -324,11 +322,19 @@ struct frame {
 	uint16_t boot;        /* the only one that may execute its writes; 0 any */
 	/* memcached UDP */
 	uint16_t request_id;
-	/* streams */
+	struct ask *ask;      /* from which it was restored; NULL: it has not waited */
+	/* passes */
 	struct turn *turn;    /* the connection's; NULL: a datagram */
 	struct view input;    /* the pass's bytes */
 	struct frame_key key; /* native, with `authenticated` */
 };
+
+/* Whether it is a pass at the worker that has received it (serve/pass.h). It was routed when it was parsed. */
+static inline bool
+frame_is_own_pass(const struct frame *frame)
+{
+	return frame->turn || frame->service == SERVICE_MEMCACHED;
+}
 
 /* Whether its requests are a connection's, here or at another worker. */
 static inline bool

@@ -193,8 +193,12 @@ ask_finish(struct serve *serve, struct burst *burst, struct ask *ask)
 		ask_release(serve, ask);
 		return;
 	}
-	CHECK(burst->resumed_count < sizeof burst->resumed / sizeof *burst->resumed);
 	ask->ready = true;
+	if (ask->service == SERVICE_MEMCACHED) {
+		ask_line_add(&serve->datagram_passes.ready, ask);
+		return;
+	}
+	CHECK(burst->resumed_count < sizeof burst->resumed / sizeof *burst->resumed);
 	burst->resumed[burst->resumed_count++] = ask->id;
 }
 
@@ -267,9 +271,9 @@ ask_take(struct blocks *blocks, struct view input, const struct request *request
 	return ask;
 }
 
-/* Nobody can be asked, as there is no memory for an ask. Reads that this worker can do are run. */
+/* Nobody can be asked. Reads that this worker can do are run. */
 static void
-refuse(struct burst *burst, const struct plan *plan, uint32_t count)
+refuse(struct burst *burst, const struct plan *plan, uint32_t count, enum op_status why)
 {
 	uint64_t refused = plan->core | plan->nobody | (plan->later & plan->foreign);
 
@@ -279,21 +283,20 @@ refuse(struct burst *burst, const struct plan *plan, uint32_t count)
 		if (!(refused >> i & 1))
 			continue;
 		burst->requests[burst->request_count + i].op = OP_ANSWERED;
-		respond(&burst->responses[burst->request_count + i],
-		    plan->nobody >> i & 1 ? plan->status[i] : OP_STATUS_BUSY_CONNECTION_MEMORY);
+		respond(&burst->responses[burst->request_count + i], plan->nobody >> i & 1 ? plan->status[i] : why);
 	}
 }
 
 struct ask *
-ask_of_pass(const struct turn *turn, struct view input, const struct request *requests,
+ask_of_pass(const struct asker *asker, struct view input, const struct request *requests,
     const struct response *responses, uint32_t count)
 {
-	struct ask *ask = ask_take(turn->blocks, input, requests, count);
+	struct ask *ask = ask_take(asker->blocks, input, requests, count);
 
 	if (!ask)
 		return NULL;
-	ask->id = turn->id;
-	ask->service = turn->service;
+	ask->id = asker->id;
+	ask->service = asker->service;
 	for (uint32_t i = 0; i < count; i++) {
 		ask->requests[i].index = (uint8_t)i;
 		if (requests[i].op == OP_ANSWERED) { /* the parser's own, and what serve has answered in its place */
@@ -304,8 +307,15 @@ ask_of_pass(const struct turn *turn, struct view input, const struct request *re
 	return ask;
 }
 
+/* Datagrams that wait for other nodes, or for their turn, leave some mails to other clients. */
+static uint32_t
+datagrams_max(const struct plan *plan, bool deferred)
+{
+	return deferred ? MAILS_MAX / 2 : plan->core != 0 ? MAIL_FOREIGN_MAX : MAILS_MAX;
+}
+
 struct ask *
-ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, struct view input, uint32_t count,
+ask_pass(struct serve *serve, struct burst *burst, const struct asker *asker, struct view input, uint32_t count,
     uint32_t held, bool deferred)
 {
 	struct request *requests = burst->requests + burst->request_count;
@@ -320,12 +330,18 @@ ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, stru
 	plan_make(serve, requests, count, first_bits(count), waits, &plan);
 	if (!plan_look_up(serve, requests, count, &plan) && plan.later == 0)
 		return NULL;
-	ask = plan.core != 0 || plan.workers != 0 || plan.later != 0 ?
-	    ask_of_pass(turn, input, requests, burst->responses + burst->request_count, count) : NULL;
-	if (!ask) {
-		refuse(burst, &plan, count);
+	if (asker->service == SERVICE_MEMCACHED && serve->asks.datagrams >= datagrams_max(&plan, deferred)) {
+		refuse(burst, &plan, count, deferred ? OP_STATUS_BUSY_WRITE_QUEUE : OP_STATUS_BUSY_WORKER_QUEUE);
 		return NULL;
 	}
+	ask = plan.core != 0 || plan.workers != 0 || plan.later != 0 ?
+	    ask_of_pass(asker, input, requests, burst->responses + burst->request_count, count) : NULL;
+	if (!ask) {
+		refuse(burst, &plan, count, OP_STATUS_BUSY_CONNECTION_MEMORY);
+		return NULL;
+	}
+	ask->is_counted = asker->service == SERVICE_MEMCACHED;
+	serve->asks.datagrams += ask->is_counted;
 	ask->waits = waits;
 	ask_line_add(line_of(serve, &plan), ask);
 	return ask;
@@ -731,6 +747,7 @@ ask_release(struct serve *serve, struct ask *ask)
 	struct blocks *blocks = ask->blocks;
 
 	CHECK(ask->out == 0);
+	serve->asks.datagrams -= ask->is_counted;
 	if (ask->abandoned && ask->place != ASK_AHEAD)
 		stream_abandon(serve, ask);
 	for (uint32_t i = 0; i < ask->count; i++)

@@ -1,5 +1,5 @@
 /*
- * ask.h - passes of connections that others are to run in part (proto/ask.h), at home and where they are asked.
+ * ask.h - passes (pass.h) that others are to run in part (proto/ask.h), at home and where they are asked.
  *
  * Purpose: sends one mail to each worker that executes some of a pass's requests, and one to the control core for other
  *   nodes' (ask_plan.h says which). When all mails are home, the connection's worker runs the rest and answers.
@@ -9,7 +9,8 @@
  *   On a node with one writer, that worker executes a flush like any other write.
  *   If writes of this worker's shard have to wait for room (room.h), it sends the mail to itself.
  * Threads: the worker's lcore; see proto/ask.h. Memory: the connection's blocks.
- * Bounds: no block: BUSY. No mail: it waits; mails for other nodes are MAIL_FOREIGN_MAX at most.
+ * Bounds: no block: BUSY. No mail: it waits; mails for other nodes are MAIL_FOREIGN_MAX at most. No more datagrams wait
+ *   than there are mails for them.
  */
 #ifndef SERVE_ASK_H
 #define SERVE_ASK_H
@@ -23,12 +24,26 @@ struct asks {
 	} local, foreign; /* wait for mails */
 	struct ask_line held; /* wait for blocked clients (notify/blocked.h) */
 	uint32_t near;    /* mails at workers of this node */
+	uint32_t datagrams; /* asks with `is_counted` */
 };
 
 /* Where answers wait for commits (commit_wait.h), so many mails at most are at workers of this node: a silent replica leaves the rest to other nodes' keys. */
 enum { ASKS_NEAR_MAX = MAILS_MAX / 4 };
 /* A pass waits for its answers again so often: each time for as long as forwarding has patience, so for three seconds in all. */
 enum { ASK_REPEATS_MAX = 3 };
+
+/* Who waits for a pass. */
+struct asker {
+	struct blocks *blocks;
+	struct connection id; /* all zero for a datagram */
+	uint8_t service;
+};
+
+static inline struct asker
+asker_of_turn(const struct turn *turn)
+{
+	return (struct asker){ turn->blocks, turn->id, turn->service };
+}
 
 void ask_line_add(struct ask_line *line, struct ask *ask);
 /* The line must not be empty. */
@@ -41,10 +56,10 @@ struct ask *ask_line_take(struct ask_line *line);
  * answered BUSY. Else it waits, and the connection with it. So many of its first requests as `held` says have their items already.
  * `deferred`: its writes are too much work for this round (budget.h), so this worker is asked like another one.
  */
-struct ask *ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, struct view input,
+struct ask *ask_pass(struct serve *serve, struct burst *burst, const struct asker *asker, struct view input,
     uint32_t count, uint32_t held, bool deferred) ON_WORKER;
 /* Copies a pass, with the responses of its OP_ANSWERED requests, and starts nothing. NULL: no block. */
-struct ask *ask_of_pass(const struct turn *turn, struct view input, const struct request *requests,
+struct ask *ask_of_pass(const struct asker *asker, struct view input, const struct request *requests,
     const struct response *responses, uint32_t count);
 /* Sends what waits for a mail, as far as there are any, or flushes. Once a burst, behind its requests, which may be of the same connection. */
 void asks_start(struct serve *serve, struct burst *burst) ON_WORKER;
@@ -77,7 +92,7 @@ void ask_time_out(struct ask *ask);
 bool ask_repeat(struct serve *serve, struct ask *ask) ON_WORKER;
 /* Of a write that was asked for again, "nothing was executed" is true of the last try only. */
 void ask_doubt(const struct ask *ask, struct response *responses);
-/* Nothing is left to be asked or waited for: the connection is resumed; when it is gone, the ask is released. */
+/* Nothing is left to be asked or waited for: the asker is resumed. If it is gone, the ask is released. */
 void ask_finish(struct serve *serve, struct burst *burst, struct ask *ask) ON_WORKER;
 
 /* Where asked. */

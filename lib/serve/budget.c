@@ -144,33 +144,13 @@ budget_plan_pass(struct serve *serve, const struct now *now, const struct stream
 	if (!has_rewrite(requests, count))
 		return 0;
 	for (uint32_t i = 1; i < count; i++)
-		if (op_is_write(requests[i].op) && !(protocol->is_joined && protocol->is_joined(&requests[i])))
+		if (op_is_write(requests[i].op) &&
+		    !(protocol && protocol->is_joined && protocol->is_joined(&requests[i])))
 			requests[i].options |= REQUEST_MAY_PAUSE;
 	slice = plan_slice(serve, now, requests, count, budget_write_limit(serve), false);
 	if (slice.count < count)
 		return BUDGET_DEFERRED;
 	return slice.work > WORK_LIGHT ? slice.work : 0;
-}
-
-/* Whether the values that a memcached datagram reads fit into its mail, which holds the reply during a pause. */
-static ON_WORKER bool
-reply_fits_mail(struct serve *serve, const struct burst *burst, const struct frame *frame)
-{
-	uint64_t len = 0, expired = 0;
-
-	for (uint32_t i = 0; i < frame->count; i++) {
-		const struct request *request = &burst->requests[frame->first + i];
-		struct lookup lookup = { .key = request->key };
-		const struct item *item;
-
-		if (request->op != OP_GET && request->op != OP_GAT)
-			continue;
-		lookup.digest = store_digest(serve->config.store, request->key);
-		lookup.shard = serve_owner(serve, slot_of_key(request->key));
-		store_find(serve->config.store, &burst->now, &lookup, 1, &item, &expired);
-		len += item ? item_size(item_key_len(item), item->value_len) : 0;
-	}
-	return len <= MAIL_REPLY_MAX / 2;
 }
 
 struct budget_slice
@@ -180,18 +160,13 @@ budget_plan_frame(struct serve *serve, const struct burst *burst, const struct f
 	struct request *requests = burst->requests + from;
 	uint32_t count = frame->first + frame->count - from;
 	uint32_t limit = mail && mail->budget == MAIL_GRANTED ? WORK_SLICE : budget_write_limit(serve);
-	bool anywhere = frame->service != SERVICE_ASK;
 
 	if (!has_rewrite(requests, count))
 		return (struct budget_slice){ count, 0 };
-	if (frame->service == SERVICE_MEMCACHED && !reply_fits_mail(serve, burst, frame)) {
-		anywhere = false;
-		limit = mail || from == frame->first ? limit : UINT32_MAX;
-	}
 	/* Some requests were routed to other nodes. A later slice would not know which, so all the others run now. */
 	if (mail && (mail->asks | mail->stale) != 0)
 		limit = UINT32_MAX;
-	return plan_slice(serve, &burst->now, requests, count, limit, anywhere);
+	return plan_slice(serve, &burst->now, requests, count, limit, frame->service != SERVICE_ASK);
 }
 
 /* --- the queues --------------------------------------------------------------------------------- */
@@ -219,7 +194,7 @@ refuse_rest(struct serve *serve, struct burst *burst, struct mail *mail)
 static bool
 has_timed_out(const struct burst *burst, const struct frame *frame, uint32_t from)
 {
-	for (uint32_t i = from; i < frame->travel_from; i++)
+	for (uint32_t i = from; i < frame->paused_at; i++)
 		if (!(burst->requests[frame->first + i].flags & REQUEST_FOREIGN) &&
 		    burst->responses[frame->first + i].status == OP_STATUS_OWNER_TIMEOUT)
 			return true;
@@ -232,7 +207,7 @@ budget_queue_mail(struct serve *serve, struct burst *burst, const struct frame *
 	struct mail *mail = frame->datagram->mail;
 	uint32_t from = mail->first_op;
 
-	mail->first_op = (uint8_t)frame->travel_from;
+	mail->first_op = (uint8_t)frame->paused_at;
 	mail->repaired = true; /* a read repair would start the mail from its beginning */
 	if (frame->service == SERVICE_ASK && has_timed_out(burst, frame, from)) {
 		refuse_rest(serve, burst, mail);

@@ -9,13 +9,13 @@
  * Slices: a slice leaves a debt, and each later round pays WORK_LIGHT of it. So other clients get about as much
  *   time as the slice took. A round without requests clears the debt. While the debt is high, heavy frames wait in
  *   two FIFO queues, one for writes and one for replies. A frame with work left goes to the end of its queue.
- * Writes wait as mails. A heavy pass or datagram is mailed to this worker itself, as in room.h, and mail->first_op
+ * Writes wait as mails. A heavy pass or native frame is mailed to this worker itself, as in room.h, and mail->first_op
  *   says where the next slice begins. Each slice passes commit_wait.h, so the next one begins after its commit.
  *   Also, no slice of any client begins while BUDGET_STAGED bytes of earlier slices are uncommitted. A small write
  *   is committed after everything that was staged before it, so this bounds its delay.
  * Replies wait as asks with all their responses, and the protocol composes the rest later (stream_reply.unfinished).
  * A connection that waits is paused. Its input is not parsed, and its receive window closes.
- * Atomicity: a slice ends only before a write with REQUEST_MAY_PAUSE, or before any write of a datagram. So a
+ * Atomicity: a slice ends only before a write with REQUEST_MAY_PAUSE, or before any write of a native frame. So a
  *   command, or a pass of a transaction, is never divided.
  * Rejected: measuring time. Pure code has no clock, and a write cannot be interrupted once it has begun.
  * Threads: the worker's lcore. Memory: none of its own; the queues link mails and asks.
@@ -85,11 +85,11 @@ void budget_deinit(struct serve *serve) ON_WORKER;
 
 /*
  * Marks the writes of a parsed pass before which it may pause. Returns its work if it is heavy and may run now, 0 if it
- * is light, and otherwise BUDGET_DEFERRED.
+ * is light, and otherwise BUDGET_DEFERRED. `protocol` is NULL for a datagram.
  */
 uint64_t budget_plan_pass(struct serve *serve, const struct now *now, const struct stream_protocol *protocol,
     struct request *requests, uint32_t count) ON_WORKER;
-/* Plans a datagram or a mail from request `from` of the burst on. */
+/* Plans a native frame or a mail from request `from` of the burst on. */
 struct budget_slice budget_plan_frame(struct serve *serve, const struct burst *burst, const struct frame *frame,
     uint32_t from) ON_WORKER;
 /* Accounts for writes that run in this burst. */

@@ -27,7 +27,7 @@ struct commit_waiter {
 	uint64_t absences;        /* the shard's round of evictions that must be committed as well; 0: none */
 	uint64_t until_ns;
 	bool has_safe_reads;      /* the lease has covered its reads, so those at a replica stay true under any table */
-	struct frame frame;       /* for a connection, `turn` is not NULL and only the ask holds data */
+	struct frame frame;       /* of a pass, only the ask holds data */
 	struct datagram datagram; /* with the frame's mail, if it came in one */
 };
 
@@ -203,7 +203,7 @@ static ON_WORKER bool
 time_out_waiter(struct serve *serve, struct commit_waiter *waiter)
 {
 	ask_time_out(waiter->ask);
-	if (!waiter->frame.turn || !ask_repeat(serve, waiter->ask))
+	if (!frame_is_own_pass(&waiter->frame) || !ask_repeat(serve, waiter->ask))
 		return false;
 	blocks_give(&serve->commit_wait->blocks, waiter, sizeof *waiter);
 	return true;
@@ -296,7 +296,7 @@ answered_here(const struct burst *burst, const struct frame *frame)
 {
 	const struct request *requests = burst->requests + frame->first;
 	const struct mail *mail = frame->datagram->mail;
-	uint32_t from = mail ? mail->first_op : 0, end = frame->travels ? frame->travel_from : frame->count;
+	uint32_t from = mail ? mail->first_op : 0, end = frame->is_put_off ? frame->paused_at : frame->count;
 	uint64_t ops = 0;
 
 	for (uint32_t i = from; i < end; i++)
@@ -339,8 +339,9 @@ hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame, 
 		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
 		.absences = frame->uncommitted ? shard_unstaged_absences(serve->shard) : 0,
 		.has_safe_reads = wait->are_reads_safe, .until_ns = burst->now.mono_ns + patience_ns(serve) };
-	waiter->ask =
-	    frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
+	waiter->ask = frame->turn ? stream_keep(serve, burst, frame) :
+	    frame->service == SERVICE_MEMCACHED ? datagram_pass_keep(serve, burst, frame) :
+	    hold_datagram(serve, burst, frame, &waiter->datagram);
 	if (!waiter->ask) {
 		blocks_give(&wait->blocks, waiter, sizeof *waiter);
 		return false;
@@ -449,10 +450,10 @@ resume_first(struct serve *serve, struct burst *burst, struct waiter_queue *queu
 
 	CHECK(waiter);
 	/* A mail of this worker to itself resumes its connection when the frame is composed. */
-	if (burst->resumed_count >= BURST_MAX || (!waiter->frame.turn && !rejoin_burst(burst, waiter)))
+	if (burst->resumed_count >= BURST_MAX || (!frame_is_own_pass(&waiter->frame) && !rejoin_burst(burst, waiter)))
 		return false;
 	queue_take(queue);
-	if (waiter->frame.turn) {
+	if (frame_is_own_pass(&waiter->frame)) {
 		ask_finish(serve, burst, waiter->ask);
 		blocks_give(&wait->blocks, waiter, sizeof *waiter);
 	} else {
@@ -476,7 +477,7 @@ follow_progress(struct serve *serve, const struct now *now)
 	if (!budget_report_queue(&serve->budget, now))
 		return;
 	for (const struct commit_waiter *waiter = wait->waiting.first; waiter; waiter = waiter->next)
-		if (!waiter->frame.turn && waiter->datagram.mail)
+		if (waiter->datagram.mail)
 			budget_report_progress(waiter->datagram.mail);
 }
 

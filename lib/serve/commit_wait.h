@@ -8,8 +8,8 @@
  *   of the burst and copies their requests and responses into an ask (proto/ask.h). It queues the ask with the number
  *   of the shard's last write. Numbers only grow, so the queue is sorted. When the shard has committed that write, the
  *   frame rejoins a burst after the frames that were just run, and is composed with them. Nothing is executed twice.
- *   A connection waits as it does for other workers: it is paused, and resumed with its ask.
- *   A mail stays with its frame, and travels on or returns home when the frame is composed.
+ *   A pass (pass.h) waits as it does for other workers, and is resumed with its ask.
+ *   A mail stays with its frame, and goes on or returns home when the frame is composed.
  *   Rejected: composing first and keeping the bytes. A frame that times out needs a different reply.
  * Commit point: the control core publishes the last write that all replicas have (serve_config.commit).
  * Lease: another node may become a slot's leader before this node learns of it. The new leader executes nothing until
@@ -20,7 +20,7 @@
  *   wakes all workers for it.
  * Evictions: a frame that may have missed an evicted key waits for the delete that the eviction becomes.
  * Topology changes: when a slot moves to another node, its uncommitted writes are in doubt. Waiting frames that touch
- *   such a slot are answered at once, as if they had timed out. Frames of connections are retried at the new leader
+ *   such a slot are answered at once, as if they had timed out. Passes are retried at the new leader
  *   instead (ask_repeat). If that leader may not replicate, the slot's entries in the deduplication table
  *   (once.h) become invalid, even if the slot returns.
  * With a log: in a cluster the core's commit point waits for it too, under any table. A single node's recorder
@@ -29,7 +29,7 @@
  *   delay no other.
  * Cost without replicas: a look at the lease after each burst of a cluster's node.
  * Threads: the worker's lcore.
- * Memory: COMMIT_WAIT_BYTES for datagrams and mails. A connection's ask is in the connection's own memory.
+ * Memory: COMMIT_WAIT_BYTES for native frames and mails. The ask of a pass is in its asker's memory.
  * Bounds: a frame times out after COMMIT_WAIT_MS, or at once if there is no memory to queue it. A write is then
  *   answered OWNER_TIMEOUT, because it may still be committed, and a read BUSY. The progress of a large group
  *   (base/progress.h) restarts that time.

@@ -1,8 +1,5 @@
 #include "serve/hand_over.h"
 
-#include "proto/answers.h"
-#include "serve/condition.h"
-#include "serve/read.h"
 #include "serve/read_order.h"
 #include "serve/repair.h"
 #include "serve/replica_read.h"
@@ -80,7 +77,7 @@ send_native(const struct parcel *parcel)
 	struct mail *mail = frame->datagram->mail;
 
 	if (mail) {
-		mail->asks = parcel->away; /* the mail travels on after the other requests have run */
+		mail->asks = parcel->away; /* the mail goes on after the other requests have run */
 	} else {
 		mail = take_mail(parcel->serve, frame->datagram);
 		if (!mail) {
@@ -108,52 +105,6 @@ send_native(const struct parcel *parcel)
 		request->flags |= REQUEST_FOREIGN;
 		if (!(parcel->here >> request->index & 1))
 			request->op = OP_NONE;
-	}
-}
-
-static void
-send_memcached(const struct parcel *parcel)
-{
-	struct frame *frame = parcel->frame;
-	struct datagram *datagram = frame->datagram;
-
-	if (!datagram->mail)
-		datagram->mail = take_mail(parcel->serve, datagram);
-	if (!datagram->mail) {
-		refuse_remote(parcel, OP_STATUS_BUSY_WORKER_QUEUE);
-		return;
-	}
-	datagram->mail->ops = parcel->away;
-	frame->travels = true;
-	frame->travel_to = MAIL_CORE;
-	frame->travel_from = datagram->mail->first_op;
-	count_sent(parcel);
-}
-
-/* Uses the answers of other nodes as the responses, so that these requests are not run here. */
-static void
-take_answers(struct serve *serve, const struct burst *burst, const struct frame *frame, const struct answers *answers)
-{
-	struct response *responses = burst->responses + frame->first;
-
-	for (uint32_t i = 0; i < frame->count; i++) {
-		struct request *request = &burst->requests[frame->first + i];
-
-		if (!(answers->ops >> i & 1))
-			continue;
-		responses[i] = answers->responses[i];
-		if (responses[i].status == OP_STATUS_OWNER_DEAD)
-			read_dead(serve, request, &responses[i]);
-		if (responses[i].status == OP_STATUS_TOO_LARGE &&
-		    (request->op == OP_APPEND || request->op == OP_PREPEND))
-			/* memcached's status; the op is overwritten below */
-			responses[i].status = OP_STATUS_NOT_STORED;
-		if (op_is_read(request->op))
-			request->options |= REQUEST_WAS_READ;
-		if (request->op == OP_FLUSH)
-			request->local = responses[i].status; /* the result on the other nodes */
-		else
-			request->op = OP_ANSWERED;
 	}
 }
 
@@ -231,11 +182,7 @@ split_frame(struct parcel *parcel, enum route_asker asker, uint32_t first, uint6
 		forwarded &= ~keep_reads(parcel, foreign, forwarded);
 	for (; forwarded != 0; forwarded &= forwarded - 1)
 		parcel->away |= 1ull << parcel->requests[__builtin_ctzll(forwarded)].index;
-	if (parcel->away == 0)
-		return;
-	if (parcel->frame->service == SERVICE_MEMCACHED)
-		send_memcached(parcel);
-	else
+	if (parcel->away != 0)
 		send_native(parcel);
 }
 
@@ -246,20 +193,16 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 		struct frame *frame = &burst->frames[f];
 		struct request *requests = burst->requests + frame->first;
 		struct mail *mail = frame->datagram->mail;
-		uint64_t missing = serve->repairs && !frame->turn ? look_for_misses(serve, frame, requests) : 0;
 		enum route_asker asker;
+		uint64_t missing;
 		uint32_t i = 0;
 
-		if (frame->turn) /* a connection's pass was routed earlier (ask.h) */
+		if (frame_is_own_pass(frame))
 			continue;
+		missing = serve->repairs ? look_for_misses(serve, frame, requests) : 0;
 		if (mail) {
-			if (mail->answers)
-				take_answers(serve, burst, frame, mail->answers);
 			mail->stale = 0;
 			i = mail->first_op; /* earlier requests have been executed */
-		} else if (__builtin_expect(serve->refusal != OP_STATUS_OK, 0) && frame->service == SERVICE_MEMCACHED) {
-			condition_refuse(serve, requests, burst->responses + frame->first, frame->count);
-			missing = 0;
 		}
 		asker = route_asker(serve, frame);
 		while (i < frame->count && !(missing >> i & 1) &&
@@ -273,47 +216,18 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 
 /* --- to another worker ----------------------------------------------------------------------------- */
 
-/* Returns false if no mail is free. */
-static ON_WORKER bool
-hand_over_native(struct serve *serve, struct hand_over *over, struct frame *frame, struct request *request, uint32_t to)
-{
-	if (!(over->workers & 1u << to) && !transfer_begin_part(serve, over->burst, frame, to))
-		return false;
-	over->workers |= 1u << to;
-	transfer_add(serve, frame, request, to);
-	request->flags |= REQUEST_FOREIGN;
-	return true;
-}
-
-/* Sends the rest of the datagram to the worker. */
-static bool
-hand_over_memcached(struct serve *serve, const struct hand_over *over, struct frame *frame,
-    const struct request *request, uint32_t to)
-{
-	struct datagram *datagram = frame->datagram;
-
-	if (!datagram->mail)
-		datagram->mail = mail_take(&serve->mails, datagram);
-	if (!datagram->mail)
-		return false;
-	frame->travels = true;
-	frame->travel_to = (uint8_t)to;
-	frame->travel_from = (uint16_t)(request - over->burst->requests - frame->first);
-	return true;
-}
-
 enum op_status
 hand_over(struct serve *serve, struct hand_over *over, struct frame *frame, struct request *request, uint32_t to)
 {
-	bool native = frame->service == SERVICE_NATIVE;
-
-	if (frame->turn || frame->service == SERVICE_ASK)
+	if (frame->service != SERVICE_NATIVE)
 		return OP_STATUS_BUSY_NOT_RUN; /* it was routed earlier, as far as there was room (ask.h) */
-	if (native && frame->datagram->mail)
+	if (frame->datagram->mail)
 		return OP_STATUS_WRONG_SLOT; /* the mail's sender does not know this node's workers */
-	if (!(native ? hand_over_native(serve, over, frame, request, to) :
-	    hand_over_memcached(serve, over, frame, request, to)))
+	if (!(over->workers & 1u << to) && !transfer_begin_part(serve, over->burst, frame, to))
 		return OP_STATUS_BUSY_WORKER_QUEUE;
+	over->workers |= 1u << to;
+	transfer_add(serve, frame, request, to);
+	request->flags |= REQUEST_FOREIGN;
 	serve_count(serve, COUNTER_MAIL_SENT);
 	return OP_STATUS_OK;
 }

@@ -1,12 +1,10 @@
 /*
- * hand_over.h - sends the requests of datagrams to the worker or node that executes them.
+ * hand_over.h - sends the requests of native frames to the worker or node that executes them.
  *
- * Purpose: carries out the decision of route.h in the way that the datagram's protocol needs. Connections use ask.h.
- *   Native: requests for a worker join its transfer (transfer.h). For other nodes, the frame is copied into a mail to
- *   the control core, which marks their requests and returns with their answers. Each result carries its request's
- *   index, so answers need no merging.
- *   memcached: the answers form one ordered text, so the datagram travels as a whole, with the text so far. It goes to
- *   other nodes before any of it is run here, and takes their answers from its mail when it returns.
+ * Purpose: carries out the decision of route.h, as ask.h does for passes.
+ *   Requests for a worker join its transfer (transfer.h). For other nodes, the frame is copied into a mail to the
+ *   control core, which marks their requests and returns with their answers. Each result carries its request's index,
+ *   so answers need no merging.
  *   A flush goes to the other nodes and also runs here.
  * Threads: the worker's lcore. Memory: mails (base/mail.h).
  * Bounds: without a free mail the answer is BUSY.

@@ -100,7 +100,7 @@ void
 isolation_validate(struct serve *serve, struct burst *burst, struct read_tally *tally)
 {
 	for (struct frame *frame = burst->frames; frame < burst->frames + burst->frame_count; frame++) {
-		if (!frame->turn || frame->count < 2)
+		if (!frame_is_own_pass(frame) || frame->count < 2)
 			continue;
 		for (uint32_t i = find_changed_step(serve, burst, frame); i < frame->first + frame->count; i++) {
 			struct request *request = &burst->requests[i];

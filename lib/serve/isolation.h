@@ -8,8 +8,8 @@
  *   2. A step of reads, such as MGET, has overlapped any write of its keys. After the burst the keys are looked up
  *      again. If all are unchanged, they had these values together between the two lookups.
  *   Later reads of the shard follow such a read, so that a client never reads backwards in time.
- * How: a datagram's read is handed over like a write (hand_over.h). A connection's read is marked, and stays unanswered
- *   in the pass's ask (stream_keep), which then sends it to the owner. So such a pass must be the last of its turn.
+ * How: a native read is handed over like a write (hand_over.h). The read of a pass is marked, and stays unanswered
+ *   in the pass's ask (pass_keep), which then sends it to the owner. So such a pass must be the last of its turn.
  *   Rejected: waiting until the step is published. The owner may be descheduled, or wait for the reader's own step.
  *   A miss goes to the owner in the same way while the key's eviction may be uncommitted (store/absences.h).
  * Reads at replicas have their own check (replica_read.h).
@@ -20,7 +20,7 @@
 
 #include "serve/read.h"
 
-/* Leaves a connection's read to its owner. The response stands if there is no memory to ask for it. */
+/* Leaves the read of a pass to its owner. The response stands if there is no memory to ask for it. */
 void isolation_defer(struct serve *serve, struct frame *frame, struct request *request, struct response *response);
 /* For a read that has missed. Returns its shard as a bit if only the owner may answer it, or else 0. */
 uint32_t isolation_doubts_miss(const struct serve *serve, const struct request *request);

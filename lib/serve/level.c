@@ -99,7 +99,7 @@ void
 level_set_datagrams(enum level level, struct burst *burst)
 {
 	for (const struct frame *frame = burst->frames; frame < burst->frames + burst->frame_count; frame++)
-		if (!frame->turn && (frame->service != SERVICE_MEMCACHED || level != LEVEL_ONE))
+		if (!frame_is_own_pass(frame))
 			level_set_reads(level, burst->requests + frame->first, frame->count);
 }
 

@@ -224,8 +224,9 @@ detach(struct ask *ask)
 struct ask *
 pipeline_send(struct serve *serve, const struct turn *turn, struct stream *stream, const struct stream_pass *pass)
 {
+	const struct asker asker = asker_of_turn(turn);
 	struct ask *ask =
-	    ask_of_pass(turn, view_of(pass->input.data, pass->consumed), pass->requests, NULL, pass->count);
+	    ask_of_pass(&asker, view_of(pass->input.data, pass->consumed), pass->requests, NULL, pass->count);
 
 	if (!ask)
 		return NULL;
@@ -249,7 +250,8 @@ struct ask *
 pipeline_park(struct serve *serve, const struct burst *burst, const struct turn *turn, struct stream *stream,
     const struct stream_pass *pass)
 {
-	struct ask *ask = ask_of_pass(turn, view_of(pass->input.data, pass->consumed), pass->requests,
+	const struct asker asker = asker_of_turn(turn);
+	struct ask *ask = ask_of_pass(&asker, view_of(pass->input.data, pass->consumed), pass->requests,
 	    burst->responses + burst->request_count, pass->count);
 
 	if (!ask)

@@ -10,7 +10,7 @@ route_mail_asker(const struct serve *serve, const struct mail *mail)
 
 	if (mail->local)
 		return ASKER_HERE;
-	if (mail->forwarded || mail->answers || mail_is_transfer(mail))
+	if (mail->forwarded || mail_is_transfer(mail))
 		return ASKER_ROUTED;
 	if (mail->target == 0 || !ring)
 		return ASKER_CLIENT;

@@ -3,7 +3,7 @@
  *
  * Purpose: route_of says who executes a request: any worker of this node, one of its workers, another node, every
  *   node, or nobody, and then what the client is told. It only decides. hand_over.h carries the decision out for
- *   datagrams, and ask.h for connections.
+ *   native frames, and ask.h for passes.
  *
  *   kind (proto/operation.def)   slot is this node's   another node's   no table yet
  *   READ                         any worker            that node        nobody: NOT_JOINED
@@ -18,8 +18,8 @@
  *   A read of level all goes to the slot's worker (level.h).
  *   A read for another node may stay here after all, if this node is a replica (replica_read.h).
  *
- * Two halves: route_node says which node, and route_worker which worker of this node. Connections call route_of, which is both.
- *   Datagrams need the first half before anything of the burst is run (hand_over.h), and the second half when it is a write's
+ * Two halves: route_node says which node, and route_worker which worker of this node. Passes call route_of, which is both.
+ *   Native frames need the first half before anything of the burst is run (hand_over.h), and the second half when it is a write's
  *   turn (serve_run.c). So a node by itself pays one branch a burst for the first half, and a GET pays nothing for the second.
  * Which slot counts: native clients name the key's slot. This node believes them while the slot is its own. If a read then finds nothing,
  *   it computes the slot and looks again; a write is refused (WRONG_SLOT) if the slot is not the key's. Before a request goes to
@@ -28,12 +28,11 @@
  *   - The native protocol has no NOT_JOINED. Its clients get BUSY, after which they ask again.
  *   - RESP can answer MOVED instead of asking another node (`redirect`). The parser does that (resp_elsewhere), as MOVED is the answer to a whole command.
  *   - Any worker can execute a read, but the read must not overtake an earlier write that another worker executes. So it follows the
- *     write: in native frames if the key is the same, in passes of connections if the shard is the same. A memcached datagram goes
- *     on as a whole, because its answers are one text.
+ *     write: in native frames if the key is the same, in passes if the shard is the same.
  * Threads: the worker's lcore. Memory: the ring is read under RCU.
  * Invariants: 1. A burst sees one table, and a request is executed in the burst in which it was routed.
- *   2. What has been executed is never routed again. Answered requests of a datagram are OP_ANSWERED, and those of a connection
- *   are in ask.answered, which no plan contains. What another node has sent here is not sent on (ASKER_ROUTED).
+ *   2. What has been executed is never routed again. The answered requests of a pass are in ask.answered,
+ *   which no plan contains. What another node has sent here is not sent on (ASKER_ROUTED).
  */
 #ifndef SERVE_ROUTE_H
 #define SERVE_ROUTE_H
@@ -62,8 +61,8 @@ enum route_asker {
 	 */
 	ASKER_AHEAD,
 	/*
-	 * Other nodes have had their part already: the request comes from another node, or its datagram has come back with
-	 * other nodes' answers. It is not sent to another node again: a slot that is not this node's is STALE_EPOCH,
+	 * Other nodes have had their part already: the request comes from another node, or in a transfer.
+	 * It is not sent to another node again: a slot that is not this node's is STALE_EPOCH,
 	 * and a flush is only this node's part of it.
 	 */
 	ASKER_ROUTED,
@@ -112,7 +111,7 @@ route_to_worker(uint32_t worker)
 /* Who asks in a mail. */
 enum route_asker route_mail_asker(const struct serve *serve, const struct mail *mail);
 
-/* Who asks in a datagram. */
+/* Who asks in a native frame or a mail. */
 static inline enum route_asker
 route_asker(const struct serve *serve, const struct frame *frame)
 {
@@ -120,7 +119,7 @@ route_asker(const struct serve *serve, const struct frame *frame)
 
 	if (frame->datagram->mail)
 		return route_mail_asker(serve, frame->datagram->mail);
-	return frame->service == SERVICE_NATIVE && ring && frame->epoch != 0 && (int32_t)(frame->epoch - ring->epoch) > 0 ?
+	return ring && frame->epoch != 0 && (int32_t)(frame->epoch - ring->epoch) > 0 ?
 	    ASKER_AHEAD : ASKER_CLIENT;
 }
 

@@ -24,7 +24,7 @@ struct run {
 	struct frame *frame;  /* of the request at hand */
 	struct frame *next;   /* the frame after it */
 	uint32_t frame_end;   /* behind its last request */
-	uint32_t from;        /* its requests before this one have been answered by another worker */
+	uint32_t from;        /* its requests before this one have been answered in an earlier slice */
 	uint64_t written;     /* digests written in this batch, one bit each of 64 */
 	bool tight;           /* the burst's datagrams may want more than is free */
 	bool watched;         /* somebody is told which keys change, and by whom */
@@ -45,7 +45,7 @@ struct run {
 	uint64_t mis_steered, mail_run;
 };
 
-/* Plans a datagram from the wire when its first rewrite is reached, so that GET and SET pay nothing for that. */
+/* Plans a native frame from the wire when its first rewrite is reached, so that GET and SET pay nothing for that. */
 void run_plan_datagram(struct run *run, uint32_t place) ON_WORKER;
 /* The mail runs up to request `end` now, and continues later. */
 void run_pause_mail(struct run *run, struct mail *mail, uint32_t end);

@@ -10,7 +10,7 @@ run_plan_datagram(struct run *run, uint32_t place)
 	struct budget_slice slice;
 
 	run->planned_end = run->frame_end;
-	if (run->frame->turn || run->frame->datagram->mail || place >= run->wait_from)
+	if (run->frame->service != SERVICE_NATIVE || run->frame->datagram->mail || place >= run->wait_from)
 		return;
 	slice = budget_plan_frame(run->serve, run->burst, run->frame, place);
 	budget_charge_writes(run->serve, run->now, slice.work);
@@ -21,9 +21,8 @@ run_plan_datagram(struct run *run, uint32_t place)
 static void
 return_mail(struct run *run, const struct mail *mail)
 {
-	run->frame->travels = true;
-	run->frame->travel_to = (uint8_t)run->serve->config.worker;
-	run->frame->travel_from = mail->first_op;
+	run->frame->is_put_off = true;
+	run->frame->paused_at = mail->first_op;
 }
 
 /* Requests of other slices of a mail are neither executed nor answered now. */
@@ -43,12 +42,9 @@ run_pause_mail(struct run *run, struct mail *mail, uint32_t end)
 
 	if (end == run->from) {
 		return_mail(run, mail);
-	} else if (frame->service == SERVICE_MEMCACHED) {
-		run->wait_from = end; /* it may travel to another worker before that */
-		return;
 	} else {
 		leave_out(run, end, run->frame_end);
-		frame->travel_from = (uint16_t)(end - frame->first);
+		frame->paused_at = (uint16_t)(end - frame->first);
 	}
 	mail->budget = MAIL_PAUSED;
 }
@@ -61,7 +57,7 @@ run_await_installation(struct run *run, uint32_t end)
 	if (!mail || (end == run->frame_end && run->serve->commit_wait))
 		return;
 	mail->step.waits = true;
-	if (mail->budget != MAIL_PAUSED || end < run->frame->first + run->frame->travel_from)
+	if (mail->budget != MAIL_PAUSED || end < run->frame->first + run->frame->paused_at)
 		run_pause_mail(run, mail, end);
 }
 
@@ -91,10 +87,7 @@ begin_mail(struct run *run, struct mail *mail)
 	run->from += mail->first_op;
 	if (mail->ask)
 		ask_prefetch_answers(mail);
-	if (run->frame->travels)
-		return;
-	if (run->frame->service != SERVICE_MEMCACHED)
-		leave_out(run, run->frame->first, run->from);
+	leave_out(run, run->frame->first, run->from);
 	if (mail->budget == MAIL_REFUSED) {
 		run->wait_from = run->from;
 		return;
@@ -120,11 +113,11 @@ begin_mail(struct run *run, struct mail *mail)
 	}
 }
 
-/* If a datagram finds no room, its writes for this worker wait. Passes were asked about before (ask.h). */
+/* If a native frame finds no room, its writes for this worker wait. Passes were asked about before (ask.h). */
 static ON_WORKER void
 wait_for_room(struct run *run)
 {
-	if (!run->frame->turn && !run->frame->travels &&
+	if (!frame_is_own_pass(run->frame) &&
 	    room_lacks(run->serve, run->now, run->burst->requests + run->from, plan_frame(run).count) &&
 	    run->serve->mails.out < MAILS_MAX)
 		run->wait_from = run->from;

@@ -91,6 +91,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	if (!serve->once)
 		goto no_once;
 	if (!transfers_init(&serve->transfers) || !create_sessions(serve, config) ||
+	    !datagram_passes_init(&serve->datagram_passes, config) ||
 	    !streams_init(&serve->streams, config->connections_max))
 		goto no_streams;
 	serve->insight = config->relays ? config->relays->insight : insight_create(config->worker_count);
@@ -134,6 +135,7 @@ no_facts:
 		insight_destroy(serve->insight);
 	free(serve->streams.table);
 no_streams:
+	blocks_deinit(&serve->datagram_passes.blocks);
 	transfers_deinit(&serve->transfers);
 	sessions_destroy(serve->sessions);
 	once_destroy(serve->once);
@@ -155,6 +157,7 @@ serve_destroy(struct serve *serve)
 	budget_deinit(serve);
 	blocked_deinit(serve);
 	streams_deinit(serve);
+	datagram_passes_deinit(serve);
 	long_replies_tick(&serve->long_replies, NULL);
 	versions_tick(&serve->versions, NULL);
 	command_deinit(serve);
@@ -255,7 +258,7 @@ bool
 serve_waits(const struct serve *serve)
 {
 	if (serve->budget.writes.first || serve->budget.replies.first || serve->steps.is_running ||
-	    serve->jobs.mails.first)
+	    serve->jobs.mails.first || serve->datagram_passes.ready.first)
 		return true;
 	return serve->commit_wait && (serve->commit_wait->waiting.first || serve->commit_wait->ended.first ||
 	    shard_written(serve->shard) > store_committed(serve->config.store, serve->config.worker));
@@ -302,7 +305,8 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		hoards_tick(serve, now);
 	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
 		return long_step_tick(serve, now); /* nothing else may change the shard */
-	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first || serve->transfers.home.first;
+	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first || serve->transfers.home.first ||
+	    serve->datagram_passes.ready.first;
 	if (__builtin_expect(serve->commit_wait != NULL, 0) && shard_evict_for_group(serve->shard, now, steps)) {
 		progress_note_own(store_progress(serve->config.store));
 		is_due = true;

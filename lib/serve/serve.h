@@ -213,10 +213,10 @@ void serve_parse(struct serve *serve, struct burst *burst) ON_WORKER;
 /* Executes the burst's requests in order, one response each; then asks for what waits to be asked for; fills the outbox. */
 void serve_run(struct serve *serve, struct burst *burst) ON_WORKER;
 /*
- * Composes replies: in place, in spares, into a travelling mail, or to a connection's output; turns
+ * Composes replies: in place, in spares, into an ask, or to a connection's output; turns
  * are then ready for tcp_apply. Decides every
- * datagram's pkt that no reply uses (PKT_DONE). Mails that go on to another
- * worker, or home because they are done, join the outbox; a mail of this worker
+ * datagram's pkt that no reply uses (PKT_DONE). Mails that go on to the control
+ * core, or home because they are done, join the outbox; a mail of this worker
  * that came home by itself is released at once.
  */
 void serve_compose(struct serve *serve, struct burst *burst) ON_WORKER;

@@ -2,7 +2,6 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
 #include "serve/admit_native.h"
 #include "serve/notify/notify.h"
@@ -23,15 +22,12 @@ compose(struct serve *serve, struct burst *burst, struct frame *frame, struct un
 	struct native_context context = { .cookie = frame->cookie, .epoch = serve->epoch };
 	uint32_t n;
 
-	if (frame->travels && frame->service != SERVICE_MEMCACHED)
+	if (frame->is_put_off)
 		return 0;
 	if (mail && mail->ask) {
 		ask_answer(burst, frame);
 		return 0;
 	}
-	if (frame->service == SERVICE_MEMCACHED)
-		return memcached_compose(frame, requests, responses, &burst->now, &burst->spares,
-		    &serve->facts.facts.refusals, replies);
 	if (!mail) { /* otherwise the process itself has asked, and the reply stays in the mail */
 		context.refer_min = serve->config.refer_min;
 		context.refusals = &serve->facts.facts.refusals;
@@ -83,7 +79,7 @@ send_to_core(struct burst *burst, const struct frame *frame, struct mail *mail)
 	outbox_add(&burst->outbox, mail, MAIL_CORE);
 }
 
-/* Where a frame's mail goes now: on to the worker whose turn it is, or home. */
+/* Where a frame's mail goes now: into a queue or the mailbox of this worker, to the control core, or home. */
 static ON_WORKER void
 settle_mail(struct serve *serve, struct burst *burst, struct frame *frame)
 {
@@ -94,10 +90,10 @@ settle_mail(struct serve *serve, struct burst *burst, struct frame *frame)
 		budget_queue_mail(serve, burst, frame);
 		return;
 	}
-	if (frame->travels) {
+	if (frame->is_put_off) {
 		timing_pass_on(frame, &mail->stamp, UINT64_MAX);
 		mail->asks = 0;
-		outbox_add(&burst->outbox, mail, frame->travel_to);
+		outbox_add(&burst->outbox, mail, serve->config.worker);
 		return;
 	}
 	if (mail->asks != 0) {
@@ -196,6 +192,10 @@ serve_compose(struct serve *serve, struct burst *burst)
 		if (frame->turn) {
 			stream_compose(serve, burst, frame);
 			timing_end(burst, frame->stamp);
+			continue;
+		}
+		if (frame->service == SERVICE_MEMCACHED) {
+			datagram_pass_compose(serve, burst, frame);
 			continue;
 		}
 		n = compose(serve, burst, frame, &unprotected);

@@ -1,7 +1,5 @@
 #include "base/check.h"
-#include "proto/memcached/memcached.h"
 #include "proto/native/sealed.h"
-#include "serve/access.h"
 #include "serve/admit_native.h"
 #include "serve/condition.h"
 #include "serve/flush.h"
@@ -31,31 +29,6 @@ parse_native(struct serve *serve, struct burst *burst, struct frame *frame)
 	return true;
 }
 
-static bool
-parse_memcached(struct serve *serve, struct burst *burst, struct frame *frame)
-{
-	struct datagram *datagram = frame->datagram;
-
-	if (!datagram->mail && !admit_listed(serve->config.memcached_allow,
-	    serve->config.memcached_allow_count, datagram->peer.ip)) {
-		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_SOURCE);
-		return false;
-	}
-	/* The datagram of a mail has been parsed before, and its refusals were reported then. */
-	if (!memcached_parse(datagram, &burst->now, frame, burst->requests + burst->request_count, FRAME_OPS_MAX,
-	    datagram->mail ? NULL : &serve->facts.facts.refusals)) {
-		CHECK(!datagram->mail);
-		pkt_drop(datagram->pkt, serve->config.counters,
-		    memcached_is_binary(datagram) ? DROP_MEMCACHED_BINARY : DROP_MEMCACHED_HEADER);
-		return false;
-	}
-	if (serve->config.acl && !datagram->mail && !access_allows_frame(serve, burst, frame, 0)) {
-		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_DENIED);
-		return false;
-	}
-	return true;
-}
-
 static ON_WORKER bool
 parse(struct serve *serve, struct burst *burst, struct frame *frame)
 {
@@ -73,8 +46,6 @@ parse(struct serve *serve, struct burst *burst, struct frame *frame)
 		return admit_sealed(serve, burst, frame);
 	if (datagram->service == SERVICE_NATIVE)
 		return parse_native(serve, burst, frame);
-	if (datagram->service == SERVICE_MEMCACHED)
-		return parse_memcached(serve, burst, frame);
 	return false; /* another stage answers it */
 }
 
@@ -132,22 +103,26 @@ count_arrivals(struct serve *serve, const struct burst *burst, uint32_t count)
 			    frame->count);
 }
 
-static ON_WORKER void
+/* Returns whether memcached datagrams are left. */
+static ON_WORKER bool
 parse_datagrams(struct serve *serve, struct burst *burst)
 {
 	struct datagram *datagram = burst->datagrams, *end = datagram + burst->datagram_count;
 	struct frame *frame = burst->frames;
 	uint32_t mailed = 0; /* requests that were counted where they arrived */
+	bool has_passes = false;
 
 	for (; datagram < end; datagram++) {
 		frame->datagram = datagram;
 		frame->first = burst->request_count;
 		frame->service = datagram->service;
-		frame->travels = frame->uncommitted = frame->rereads = false;
+		frame->is_put_off = frame->uncommitted = frame->rereads = false;
 		frame->turn = NULL;
 		frame->flush_mail = NULL;
-		if (!parse(serve, burst, frame))
+		if (!parse(serve, burst, frame)) {
+			has_passes |= datagram->service == SERVICE_MEMCACHED;
 			continue;
+		}
 		frame->proven = true;
 		frame->stamp = 0;
 		if (__builtin_expect(datagram->mail != NULL, 0)) {
@@ -160,11 +135,14 @@ parse_datagrams(struct serve *serve, struct burst *burst)
 	burst->frame_count = (uint32_t)(frame - burst->frames);
 	if (burst->request_count > mailed)
 		count_arrivals(serve, burst, burst->request_count - mailed);
+	return has_passes;
 }
 
 void
 serve_parse(struct serve *serve, struct burst *burst)
 {
+	bool has_passes;
+
 	burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
 	if (__builtin_expect(serve->jobs.mails.first != NULL, 0))
 		job_queue_continue(serve, burst);
@@ -179,9 +157,11 @@ serve_parse(struct serve *serve, struct burst *burst)
 	if (__builtin_expect(serve->budget.active, 0))
 		budget_begin_burst(serve, burst);
 	admit_turn(&serve->admit, &burst->now);
-	parse_datagrams(serve, burst);
+	has_passes = parse_datagrams(serve, burst);
 	if (timing_is_due(&serve->timing, burst->now.mono_ns, burst->request_count))
 		timing_stamp_burst(&serve->timing, burst);
+	if (has_passes || serve->datagram_passes.ready.first)
+		datagram_passes_parse(serve, burst);
 	if (burst->turn_count > 0)
 		streams_parse(serve, burst);
 }

@@ -269,7 +269,7 @@ end_attempt(struct run *run, bool has_run, struct request *request, uint32_t pla
 	} else if (mail) {
 		run_pause_mail(run, mail, place);
 	} else {
-		run->frame->rereads = true; /* stream_keep() leaves them unanswered, like deferred reads */
+		run->frame->rereads = true; /* pass_keep() leaves them unanswered, like deferred reads */
 		run->barred = run->frame_end;
 		run->why = OP_STATUS_OK;
 		skip(run, request, response);
@@ -446,7 +446,7 @@ read_at_owner(struct run *run, struct request *request, struct response *respons
 {
 	const struct mail *mail = run->frame->datagram->mail;
 
-	if (run->frame->turn) {
+	if (frame_is_own_pass(run->frame)) {
 		isolation_defer(run->serve, run->frame, request, response);
 	} else if (mail && mail->budget == MAIL_REFUSED) { /* it has waited here for an installation, in vain */
 		respond(response, OP_STATUS_BUSY_LONG_STEP);
@@ -666,7 +666,7 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 
 		if (place >= run->frame_end)
 			next_frame(run, place);
-		if (place < run->from || run->frame->travels)
+		if (place < run->from || run->frame->is_put_off)
 			continue;
 		run->mail_run += run->frame->datagram->mail != NULL;
 		if (__builtin_expect(place < run->barred, 0)) {

@@ -16,6 +16,7 @@
 #include "serve/ask.h"
 #include "serve/budget.h"
 #include "serve/commit_wait.h"
+#include "serve/datagram_pass.h"
 #include "serve/doubt.h"
 #include "serve/facts.h"
 #include "serve/hot_keys.h"
@@ -83,6 +84,7 @@ struct serve {
 	struct facts facts;
 	struct asks asks;
 	struct transfers transfers;
+	struct datagram_passes datagram_passes;
 	struct budget budget;
 	struct numbers numbers;
 	struct timing timing;

@@ -6,13 +6,12 @@
 #include "base/prefetch.h"
 #include "serve/access.h"
 #include "serve/ask.h"
-#include "serve/condition.h"
 #include "serve/insight/clients.h"
-#include "serve/isolation.h"
 #include "serve/level.h"
 #include "serve/notify/blocked.h"
 #include "serve/notify/notify.h"
 #include "serve/notify/send_away.h"
+#include "serve/pass.h"
 #include "serve/pipeline.h"
 #include "serve/room.h"
 
@@ -158,21 +157,6 @@ refuse_connection(const struct serve *serve, struct turn *turn, const char *what
 	turn->abort = true;
 }
 
-static uint64_t
-epoch_of(const struct serve *serve)
-{
-	return serve->ring ? serve->ring->snapshot.topology.epoch : 0;
-}
-
-static void
-note_asked(const struct visit *v, struct ask *ask, uint64_t stamp)
-{
-	ask->since = v->serve->tracks.round;
-	ask->epoch = epoch_of(v->serve);
-	ask->parsed_ns = v->burst->now.mono_ns;
-	ask->stamp = stamp;
-}
-
 /*
  * Adds the pass to the connection's pipeline. A pipeline begins only if more input is there: a client that waits for
  * these replies gains nothing. False: the pass goes its way alone.
@@ -190,7 +174,7 @@ join_pipeline(struct visit *v, const struct stream_pass *pass, uint64_t stamp)
 	if (!ask)
 		ask = pipeline_park(serve, v->burst, v->turn, v->stream, pass);
 	if (ask) {
-		note_asked(v, ask, stamp);
+		pass_note_parsed(serve, v->burst, ask, stamp);
 		return true;
 	}
 	numbers_settle(&serve->numbers, pass->requests, pass->count);
@@ -207,7 +191,8 @@ go(struct visit *v, const struct stream_pass *pass)
 	struct burst *burst = v->burst;
 	struct stream *stream = v->stream;
 	struct request *requests = burst->requests + burst->request_count;
-	uint64_t stamp = 0, work = 0;
+	uint64_t stamp = 0;
+	struct asker asker;
 
 	if (__builtin_expect(v->serve->config.acl != NULL, 0) && stream->service != SERVICE_RESP)
 		access_filter_pass(v->serve, burst, count);
@@ -218,28 +203,18 @@ go(struct visit *v, const struct stream_pass *pass)
 		add_frame(v, input, count, stamp);
 		return;
 	}
-	if (__builtin_expect(v->serve->refusal != OP_STATUS_OK, 0) &&
-	    condition_refuse(v->serve, requests, burst->responses + burst->request_count, count))
+	if (!pass_admit(v->serve, burst, count))
 		send_away(v->serve, v->turn->id.index);
-	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
-		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
 	if (__builtin_expect(stream->ask || (v->serve->copied && (pass->body || input.len < pass->input.len)), 0) &&
 	    join_pipeline(v, pass, stamp))
 		return;
-	if (__builtin_expect(v->serve->steps.is_running, 0) && step_queue_delays(v->serve, requests, count))
-		work = BUDGET_DEFERRED;
-	else if (budget_applies(requests, count))
-		work = budget_plan_pass(v->serve, &burst->now, v->protocol, requests, count);
-	stream->ask = ask_pass(v->serve, burst, v->turn, input, count,
-	    stream->body && stream->body->parsed && stream->body->item, work == BUDGET_DEFERRED);
+	asker = asker_of_turn(v->turn);
+	stream->ask = pass_route(v->serve, burst, &asker, input, count,
+	    stream->body && stream->body->parsed && stream->body->item, stamp);
 	if (stream->ask) {
-		stream->ask->waits |= work != 0; /* it runs in a later round, under that round's budget */
-		note_asked(v, stream->ask, stamp);
 		v->turn->pause = true;
 		return;
 	}
-	if (__builtin_expect(work != 0, 0) && work != BUDGET_DEFERRED)
-		budget_charge_writes(v->serve, &burst->now, work);
 	if (stream->body && stream->body->parsed)
 		body_claim(v->serve, &burst->now, stream->body, &burst->requests[burst->request_count],
 		    &burst->responses[burst->request_count]);
@@ -578,14 +553,6 @@ settle(struct serve *serve, struct turn *turn, struct stream *stream)
 	}
 }
 
-/* What others have answered was not to be run again; composers look at operations, too. */
-static void
-restore_ops(struct request *requests, const struct ask *ask)
-{
-	for (uint32_t i = 0; i < ask->count; i++)
-		requests[i].op = ask->requests[i].op;
-}
-
 static void
 pause_turn(struct turn *turn, struct stream *stream)
 {
@@ -602,32 +569,13 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 {
 	struct turn *turn = frame->turn;
 	struct stream *stream = &serve->streams.table[turn->id.index];
-	struct ask *ask = ask_take(turn->blocks, frame->input, burst->requests + frame->first, frame->count);
-	uint64_t deferred;
+	const struct asker asker = asker_of_turn(turn);
+	struct ask *ask;
 
 	CHECK(!pipeline_is_open(stream)); /* others have executed such a pass, and its reply is short */
+	ask = pass_keep(serve, burst, frame, &asker, stream->ask);
 	if (!ask)
 		return NULL;
-	deferred = frame->rereads ? isolation_take_deferred(ask->requests, ask->count) : 0;
-	ask->waits = deferred != 0; /* this sends reads to their owners */
-	ask->id = turn->id;
-	ask->service = frame->service;
-	ask->stamp = frame->stamp;
-	ask->since = stream->ask ? stream->ask->since : serve->tracks.round;
-	ask->epoch = stream->ask ? stream->ask->epoch : epoch_of(serve);
-	ask->parsed_ns = stream->ask ? stream->ask->parsed_ns : burst->now.mono_ns;
-	for (uint32_t i = 0; i < ask->count; i++)
-		ask->requests[i].index = (uint8_t)i;
-	ask_keep(ask, burst->responses + frame->first, UINT64_MAX >> (64 - frame->count) & ~deferred);
-	if (stream->ask) { /* others have answered a part of the pass */
-		restore_ops(ask->requests, stream->ask);
-		ask->unsure = stream->ask->unsure;
-		ask->repeats = stream->ask->repeats;
-		ask->forwarded_ns = stream->ask->forwarded_ns;
-		for (uint32_t i = 0; stream->ask->flushed && i < ask->count; i++)
-			ask->ops |= (uint64_t)(ask->requests[i].op == OP_FLUSH) << i;
-		ask_release(serve, stream->ask);
-	}
 	stream->ask = ask;
 	pause_turn(turn, stream);
 	return ask;
@@ -745,13 +693,8 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 	reply.work_max = WORK_SLICE;
 	if (__builtin_expect(serve->budget.active, 0) && !(asked && stream->ask->granted))
 		reply.work_max = budget_reply_limit(serve);
-	if (asked) {
-		restore_ops(burst->requests + frame->first, stream->ask);
-		ask_doubt(stream->ask, burst->responses + frame->first);
-		condition_explain(serve, reply.requests, burst->responses + frame->first, frame->count);
-		reply.waited_ns = burst->now.mono_ns - stream->ask->parsed_ns;
-		insight_note_spike(serve->insight, &burst->now, SPIKE_WAIT, reply.waited_ns);
-	}
+	if (asked)
+		reply.waited_ns = pass_end_wait(serve, burst, frame, stream->ask);
 	if (__builtin_expect(stream_wants_key_count(&reply), 0))
 		facts_count_keys(serve);
 	if (!turn->abort)

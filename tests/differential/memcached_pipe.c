@@ -5,7 +5,7 @@
  *   memcached_pipe [-w WORKERS] [-m MIB]
  *
  * Prints the port it listens on. Datagram i goes to worker i mod WORKERS, so that
- * with several workers most writes travel between them in mails, as between real
+ * with several workers most writes go to another one in mails, as between real
  * ones. Ends at the end of its standard input.
  */
 #include <arpa/inet.h>

@@ -9,10 +9,8 @@
 #include "base/check.h"
 #include "base/pkt.h"
 #include "forward/forward.h"
-#include "proto/answers.h"
 #include "proto/ask.h"
 #include "proto/peer/batch.h"
-#include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
 
 enum { SLOTS = 24, ASKED_MAX = 256, HELD_MAX = FORWARD_MAILS_MAX };
@@ -32,12 +30,6 @@ static struct fuzz_ask {
 static uint32_t asked_count;
 static struct mail *held[HELD_MAX]; /* frames of other nodes, at our workers */
 static uint32_t held_count;
-
-static const char *const commands[] = {
-	"get a b c d e f g\r\n", "set a 0 0 3\r\nabc\r\nget a\r\n", "flush_all\r\nget b\r\n", "get b\r\nflush_all\r\nset b 0 -1 1\r\nx\r\n",
-	"mg c v s t f\r\nmd c\r\n", "ms c 2 I C1\r\nhi\r\nmg a N30 v R9\r\nma d N60 T9 v\r\nget b\r\n",
-	"mg a v\r\nflush_all\r\nmd b I\r\n", "incr d 1\r\ndecr e 2\r\n", "gat 0 f g h\r\n", "append a 0 0 1\r\n!\r\n",
-};
 
 static void
 start(void)
@@ -112,19 +104,6 @@ check_home(struct mail *mail)
 			atomic_store(mail->lent, false);
 		return;
 	}
-	if (mail->service == SERVICE_MEMCACHED) {
-		CHECK(!mail->done && mail->answers && (mail->answers->ops & mail->ops) == mail->ops);
-		for (uint64_t ops = mail->ops; ops != 0; ops &= ops - 1) {
-			const struct response *response = &mail->answers->responses[__builtin_ctzll(ops)];
-			volatile uint8_t sum = 0;
-
-			for (uint32_t at = 0; at < response->value.len; at++)
-				sum = (uint8_t)(sum + response->value.data[at]);
-		}
-		if (mail->lent)
-			atomic_store(mail->lent, false);
-		return;
-	}
 	CHECK(mail->done && mail->answered == (mail->home < MAIL_HOME_LOCAL));
 	while (reader_left(&in) > 0) {
 		uint16_t len = reader_le16(&in);
@@ -177,8 +156,9 @@ drain(struct reader *in)
 /* --- turns ------------------------------------------------------------------------------------ */
 
 static void
-new_slot(struct reader *in, bool memcached)
+new_slot(struct reader *in)
 {
+	struct view payload;
 	struct datagram datagram;
 	struct frame frame;
 	static struct request requests[FRAME_OPS_MAX];
@@ -190,27 +170,16 @@ new_slot(struct reader *in, bool memcached)
 	if (!mail)
 		return;
 	mail_reset(mail);
-	mail->home = byte(in) & 1 || memcached ? 0 : MAIL_HOME_LOCAL;
-	mail->service = memcached ? SERVICE_MEMCACHED : SERVICE_NATIVE;
-	if (memcached) {
-		static const uint8_t header[8] = { 0, 1, 0, 0, 0, 1, 0, 0 };
-		const char *text = commands[byte(in) % (sizeof commands / sizeof commands[0])];
-
-		mail->payload_len = (uint16_t)(8 + strlen(text));
-		memcpy(mail->payload, header, 8);
-		memcpy(mail->payload + 8, text, strlen(text));
-	} else {
-		struct view payload = bytes(in, UDP_PAYLOAD_MAX);
-
-		mail->payload_len = (uint16_t)payload.len;
-		if (payload.len)
-			memcpy(mail->payload, payload.data, payload.len);
-	}
+	mail->home = byte(in) & 1 ? 0 : MAIL_HOME_LOCAL;
+	mail->service = SERVICE_NATIVE;
+	payload = bytes(in, UDP_PAYLOAD_MAX);
+	mail->payload_len = (uint16_t)payload.len;
+	if (payload.len)
+		memcpy(mail->payload, payload.data, payload.len);
 	mail->ops = UINT64_MAX;
 	datagram = (struct datagram){ .payload = mail->payload, .payload_len = mail->payload_len, .mail = mail,
 		.service = mail->service };
-	if (memcached ? !memcached_parse(&datagram, &now, &frame, requests, FRAME_OPS_MAX, NULL) :
-	    native_parse(&datagram, &now, &frame, requests, FRAME_OPS_MAX) != NATIVE_OK)
+	if (native_parse(&datagram, &now, &frame, requests, FRAME_OPS_MAX) != NATIVE_OK)
 		return; /* no worker would have mailed it */
 	wanted = byte(in) | (uint64_t)byte(in) << 8 | ~0ull << 16;
 	for (uint32_t i = 0; i < frame.count; i++)
@@ -406,10 +375,7 @@ turn(struct reader *in)
 		answer(in);
 		break;
 	case 4:
-		new_slot(in, false);
-		break;
-	case 5:
-		new_slot(in, true);
+		new_slot(in);
 		break;
 	case 6:
 		run_held(in);
@@ -421,6 +387,7 @@ turn(struct reader *in)
 	case 8:
 		forward_ring(&forward, now, &rings[byte(in) % 3]);
 		break;
+	case 5:
 	case 10:
 		new_ask(in);
 		break;

@@ -1,17 +1,15 @@
 /*
  * Fuzzes memcached's parser and composer. The input is one datagram, UDP frame
- * header included; the header's request id chooses responses, spares and where
- * the frame travels, so that a corpus file is a packet anyone can send.
+ * header included; the header's request id chooses responses and spares,
+ * so that a corpus file is a packet anyone can send.
  *
  * Checked: requests keep their invariants and borrow only from the datagram;
- * datagrams are numbered 0..n-1 of n and full but the last; a reply that
- * travelled through a mail is the reply that did not.
+ * datagrams are numbered 0..n-1 of n and full but the last.
  */
 #include <stdlib.h>
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/mail.h"
 #include "base/prng.h"
 #include "proto/memcached/binary.h"
 
@@ -26,8 +24,6 @@ static struct run {
 	struct pkt pkts[SPARES];
 	struct reply replies[SPARES];
 	uint8_t value[4096];
-	struct mail mail;
-	uint8_t reply[MAIL_REPLY_MAX]; /* the mail's */
 	struct counters counters;
 } run;
 
@@ -116,37 +112,17 @@ collect(uint32_t n, uint16_t request_id, struct text *text)
 	CHECK(text->len == 0 || text->bytes[text->len - 1] == '\n' || is_whole_packets(text));
 }
 
-/* The same frame answered by two workers, the first up to request `from`. */
-static void
-travel(struct frame *frame, uint16_t from)
-{
-	run.mail = (struct mail){ .reply = run.reply, .reply_size = sizeof run.reply };
-	frame->datagram->mail = &run.mail;
-	frame->travels = true;
-	frame->travel_from = from;
-	CHECK(compose(frame, SPARES) == 0);
-	CHECK(run.mail.first_op == from && run.mail.reply_len <= MAIL_REPLY_MAX);
-	frame->travels = false;
-}
-
 static void
 fuzz_frame(struct frame *frame, const uint8_t *data)
 {
-	static struct text whole, travelled;
+	static struct text text;
 	uint16_t id = load_be16(data);
 
 	for (size_t i = 0; i < sizeof run.value; i++)
 		run.value[i] = (uint8_t)('a' + i % 26);
 	script_responses(frame->count, id);
-	collect(compose(frame, SPARES), id, &whole);
-	collect(compose(frame, id % 7), id, &travelled);
-	if (frame->count == 0)
-		return;
-	travel(frame, id % frame->count);
-	collect(compose(frame, SPARES), id, &travelled);
-	/* Shorter than the mail less its reserve: nothing had to be left out. */
-	if (whole.len < MAIL_REPLY_MAX - 256)
-		CHECK(whole.len == travelled.len && memcmp(whole.bytes, travelled.bytes, whole.len) == 0);
+	collect(compose(frame, SPARES), id, &text);
+	collect(compose(frame, id % 7), id, &text);
 }
 
 int

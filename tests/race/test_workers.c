@@ -590,7 +590,7 @@ no_wake_up_is_lost(void **state)
 }
 
 static void
-memcached_datagrams_travel_and_answer_in_order(void **state)
+memcached_datagrams_are_answered_in_order(void **state)
 {
 	(void)state;
 	start(1, 1, 0);
@@ -620,7 +620,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(repeated_writes_across_two_workers_execute_once),
 		cmocka_unit_test(no_wake_up_is_lost),
-		cmocka_unit_test(memcached_datagrams_travel_and_answer_in_order),
+		cmocka_unit_test(memcached_datagrams_are_answered_in_order),
 		cmocka_unit_test(one_writer_executes_the_frames_of_sixteen_workers_once),
 	};
 

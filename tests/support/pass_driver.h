@@ -60,7 +60,7 @@ driver_run(struct pass_driver *d, const struct stream_pass *pass)
 	struct burst *burst = &worker->burst;
 	struct datagram datagram = { .service = SERVICE_MEMCACHED };
 	struct stream_reply reply;
-	struct turn turn = { 0 }; /* a pass is never mailed while it runs, as a datagram may be */
+	struct turn turn = { 0 };
 
 	burst->now = rig.now;
 	burst->requests = worker->requests;

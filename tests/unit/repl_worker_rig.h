@@ -22,6 +22,7 @@ static inline void
 configure(struct serve_config *config)
 {
 	rig_stream_config(config);
+	config->memcached_allow_count = 1; /* a prefix of no bits */
 	config->ring = &published;
 	config->commit = commits;
 	config->lease_ns = &lease_ns;

@@ -265,7 +265,6 @@ memcached_datagrams_run_in_slices_and_have_one_reply(void **state)
 	for (uint32_t worker = 0; worker < WORKERS; worker++) {
 		uint64_t before = written();
 
-		serve_of(worker)->config.memcached_allow_count = 1; /* a prefix of no bits */
 		rig_clear();
 		rig_send(worker, SERVICE_MEMCACHED, datagram, (uint16_t)len);
 		poll_all(50);

@@ -74,7 +74,7 @@ memcached_datagrams_ask_other_nodes_for_what_native_has_no_word_for(void **state
 		}
 }
 
-/* The datagram travels from worker 0 to worker 1. Meanwhile both keys become another node's, where the first one is written anew. */
+/* Worker 1 has done its part of a datagram. Then both keys become another node's, where that key is written anew. */
 static void
 what_a_datagram_has_done_is_not_done_again_when_slots_move(void **state)
 {
@@ -89,21 +89,22 @@ what_a_datagram_has_done_is_not_done_again_when_slots_move(void **state)
 	}
 	rig_node = 0;
 	rig_clear();
-	snprintf(text, sizeof text, "set %s 0 0 3\r\nold\r\nset %s 0 0 1\r\nx\r\n", keys[0], keys[1]);
+	snprintf(text, sizeof text, "set %s 0 0 3\r\nold\r\nset %s 0 0 1\r\nx\r\n", keys[1], keys[0]);
 	memcpy(payload + 8, text, strlen(text));
 	rig_send(0, SERVICE_MEMCACHED, payload, (uint16_t)(8 + strlen(text)));
-	rig.workers[1]->stuck = true;
+	rig_poll(0);
+	rig.workers[0]->stuck = true;
 	fleet_settle();
 	for (unsigned node = 0; node < 3; node++)
 		fleet_publish(node, 2, 3, without_first);
-	assert_status(fleet_do(1, rig_set(keys[0], "new")), OP_STATUS_OK);
+	assert_status(fleet_do(1, rig_set(keys[1], "new")), OP_STATUS_OK);
 	rig_node = 0;
 	rig_clear();
-	rig.workers[1]->stuck = false;
+	rig.workers[0]->stuck = false;
 	fleet_settle();
 	assert_string_equal(fleet_text(), "STORED\r\nSTORED\r\n");
-	assert_value(fleet_do(2, rig_request(OP_GET, keys[0])), "new");
-	assert_value(fleet_do(2, rig_request(OP_GET, keys[1])), "x");
+	assert_value(fleet_do(2, rig_request(OP_GET, keys[1])), "new");
+	assert_value(fleet_do(2, rig_request(OP_GET, keys[0])), "x");
 }
 
 /* --- what goes wrong ------------------------------------------------------------------------ */
@@ -542,7 +543,7 @@ large_values_of_other_nodes_are_gathered_whole(void **state)
 }
 
 static void
-large_values_of_datagrams_wait_for_the_window_until_their_deadline(void **state)
+large_values_of_datagrams_wait_for_the_window(void **state)
 {
 	const char *key = fleet_key_of(1, 0);
 	struct forward *forward = &fleet.forwards[0];
@@ -563,53 +564,24 @@ large_values_of_datagrams_wait_for_the_window_until_their_deadline(void **state)
 	forward->flow.pulling[1] = 0;
 	fleet_wait(FLOW_POLL_NS);
 	assert_string_equal(take_value(fleet_text(), key, FLOW_SMALL + 1, 4), "END\r\n");
-
-	forward->flow.pulling[1] = FLOW_PULL_WINDOW;
-	assert_string_equal(fleet_say(0, command), "");
-	fleet_wait(FORWARD_PATIENCE_NS);
-	assert_true(!forward->first_job && !forward->flow.first && fleet.forwards[1].asks_held.first);
-	assert_int_equal(forward->counters.owner_timeout, 2);
-	fleet_wait(FLOW_HOLD_NS);
-	assert_null(fleet.forwards[1].asks_held.first);
 }
 
-/* More than a mail has room for: the core lends a buffer, and has it back when the answer is out. */
+/* The core lends the value's memory, and has it back when the answer is out. */
 static void
-a_value_that_needs_a_loan_gives_it_back(void **state)
+a_value_too_large_for_the_reply_gives_its_memory_back(void **state)
 {
 	const char *key = fleet_key_of(1, 0);
 	char command[64], meta[64];
-	uint32_t lent = 0;
 
 	(void)state;
 	upload(1, key, 300000, 5);
 	snprintf(command, sizeof command, "get %s\r\nmn\r\n", key);
 	snprintf(meta, sizeof meta, "mg %s s v\r\nmg %s s\r\n", key, key);
-	for (int i = 0; i < 2 * FORWARD_LOANS; i++) { /* the rig's packets do not hold so much: an error line, and the loan is back */
+	for (int i = 0; i < FORWARD_BLOCKS / 300000; i++) { /* the rig's packets do not hold so much */
 		assert_string_equal(fleet_say(0, meta), "SERVER_ERROR out of memory writing response\r\nHD s300000\r\n");
 		assert_string_equal(fleet_say(0, command), "SERVER_ERROR out of memory writing response\r\nMN\r\n");
 	}
-	for (uint32_t i = 0; i < FORWARD_LOANS; i++)
-		lent += atomic_load(&fleet.forwards[0].lent[i]);
-	assert_int_equal(lent, 0);
 	assert_int_equal(fleet.forwards[0].counters.busy, 0);
-}
-
-/* "busy" says that nothing was executed, but the key was touched. */
-static void
-a_value_without_room_is_busy_only_to_who_did_nothing_but_read(void **state)
-{
-	const char *key = fleet_key_of(1, 0);
-	char command[128];
-
-	(void)state;
-	upload(1, key, 300000, 5);
-	for (uint32_t i = 0; i < FORWARD_LOANS; i++)
-		atomic_store(&fleet.forwards[0].lent[i], true);
-	snprintf(command, sizeof command, "get %s\r\ngat 30 %s\r\nmg %s t\r\n", key, key, key);
-	assert_string_equal(fleet_say(0, command),
-	    "SERVER_ERROR busy: there was no room for the reply of the key's owner (forwarded_reply)\r\n"
-	    "SERVER_ERROR owner_timeout: the key's owner did not answer in time; a write may have happened\r\nHD t30\r\n");
 }
 
 static void
@@ -833,9 +805,8 @@ main(void)
 
 		FLEET_TEST(commands_around_a_flush_keep_their_order),
 		FLEET_TEST(large_values_of_other_nodes_are_gathered_whole),
-		FLEET_TEST(large_values_of_datagrams_wait_for_the_window_until_their_deadline),
-		FLEET_TEST(a_value_that_needs_a_loan_gives_it_back),
-		FLEET_TEST(a_value_without_room_is_busy_only_to_who_did_nothing_but_read),
+		FLEET_TEST(large_values_of_datagrams_wait_for_the_window),
+		FLEET_TEST(a_value_too_large_for_the_reply_gives_its_memory_back),
 		FLEET_TEST(meta_commands_keep_their_flags_on_the_way),
 		FLEET_TEST(a_value_as_long_as_a_datagram_can_carry_reaches_its_owner),
 		FLEET_TEST(a_number_counts_each_increment_once_through_a_link_that_loses),

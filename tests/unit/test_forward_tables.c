@@ -285,32 +285,6 @@ a_repeated_command_that_lacks_replicas_may_have_happened(void **state)
 	assert_int_equal(responses[1].status, OP_STATUS_NO_QUORUM);
 }
 
-/* The first answer is lost after the write was executed. The read before the write cannot be repeated. */
-static void
-a_memcached_datagram_is_asked_for_again_and_counts_once(void **state)
-{
-	const char *key = fleet_key_of(1, 0);
-	char text[256];
-
-	(void)state;
-	fleet.rings[0][fleet.turns[0] % 2].snapshot.exact = true;
-	assert_status(fleet_do(1, rig_set(key, "10")), OP_STATUS_OK);
-	for (int reads = 0; reads < 2; reads++) {
-		snprintf(text, sizeof text, reads ? "mg %s v\r\nincr %s 1\r\n" : "incr %s 1\r\nmg %s v\r\n", key, key);
-		fleet.deaf[0] = true;
-		assert_string_equal(fleet_say(0, text), "");
-		fleet.deaf[0] = false;
-		rig_node = 0;
-		forward_gone(&fleet.forwards[0], rig.now, fleet.ids[1]);
-		fleet_settle();
-		if (reads)
-			assert_true(strstr(fleet_text(), "SERVER_ERROR") && strstr(fleet_text(), "\r\n12\r\n"));
-		else
-			assert_string_equal(fleet_text(), "11\r\nVA 2\r\n11\r\n");
-	}
-	assert_value(fleet_do(1, rig_request(OP_GET, key)), "12");
-}
-
 /* What n2 answers n1 to a call that was forwarded `hops` times, about its own key: one SET, as a frame or in a batch. */
 static uint8_t
 answer_to_call(enum call_kind kind, uint8_t hops, struct request request)
@@ -471,7 +445,6 @@ main(void)
 		FLEET_TEST(a_repeated_write_that_lacks_replicas_may_have_happened),
 		FLEET_TEST(a_repeated_command_that_lacks_replicas_may_have_happened),
 		FLEET_TEST(newer_meta_flags_of_a_datagram_reach_the_owner),
-		FLEET_TEST(a_memcached_datagram_is_asked_for_again_and_counts_once),
 		FLEET_TEST(what_was_forwarded_more_than_once_is_not_run),
 		FLEET_TEST(what_has_become_our_own_is_run_here),
 		FLEET_TEST(a_memcached_frame_whose_owner_changes_is_asked_of_the_next_one),

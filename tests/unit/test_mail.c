@@ -52,7 +52,7 @@ assert_answer(uint32_t worker, const char *text)
 }
 
 static void
-a_datagram_visits_each_owner_in_turn(void **state)
+a_datagram_asks_each_owner_once(void **state)
 {
 	char text[512];
 	const char *a = rig_key_of(0, 0), *b = rig_key_of(1, 0), *c = rig_key_of(2, 0);
@@ -64,12 +64,12 @@ a_datagram_visits_each_owner_in_turn(void **state)
 	rig_settle();
 	snprintf(text, sizeof text, "STORED\r\nSTORED\r\nVALUE %s 1 2\r\nAA\r\nVALUE %s 2 2\r\nBB\r\nEND\r\nSTORED\r\n"
 	    "STORED\r\nVALUE %s 1 3\r\nAA+\r\nVALUE %s 2 2\r\nBB\r\nVALUE %s 3 2\r\nCC\r\nEND\r\n", a, b, a, b, c);
-	assert_answer(0, text); /* the append brought it home, and home answers */
-	assert_int_equal(rig_counter(COUNTER_MAIL_SENT), 3);
+	assert_answer(0, text);
+	assert_int_equal(rig_counter(COUNTER_MAIL_SENT), 5);
 }
 
 static void
-the_last_owner_answers_in_order(void **state)
+the_receiver_answers_in_order(void **state)
 {
 	char text[512];
 	const char *b = rig_key_of(1, 0), *c = rig_key_of(2, 0);
@@ -79,7 +79,7 @@ the_last_owner_answers_in_order(void **state)
 	    c, c, b, b);
 	ask(0, text);
 	rig_settle();
-	assert_answer(1, "STORED\r\n12\r\nSTORED\r\nVERSION 1.6.18-slipring-" SLIPRING_VERSION "\r\nDELETED\r\n");
+	assert_answer(0, "STORED\r\n12\r\nSTORED\r\nVERSION 1.6.18-slipring-" SLIPRING_VERSION "\r\nDELETED\r\n");
 }
 
 static void
@@ -359,8 +359,8 @@ main(void)
 {
 #define THREE(test) cmocka_unit_test_setup_teardown(test, three_workers, rig_teardown)
 	const struct CMUnitTest tests[] = {
-		THREE(a_datagram_visits_each_owner_in_turn),
-		THREE(the_last_owner_answers_in_order),
+		THREE(a_datagram_asks_each_owner_once),
+		THREE(the_receiver_answers_in_order),
 		THREE(a_silent_datagram_leaves_no_reply_and_no_slot),
 		THREE(without_a_slot_memcached_hears_busy_in_its_place),
 		cmocka_unit_test(a_pool_gives_each_mail_once_and_keeps_its_bytes),

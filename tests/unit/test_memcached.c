@@ -8,7 +8,6 @@
 #include <cmocka.h>
 
 #include "base/bytes.h"
-#include "base/mail.h"
 #include "base/prng.h"
 #include "base/release.h"
 #include "proto/memcached/memcached.h"
@@ -29,8 +28,6 @@ static struct rig {
 	struct spares spares;
 	struct reply replies[SPARES];
 	struct counters counters;
-	struct mail mail;
-	uint8_t reply[MAIL_REPLY_MAX]; /* the mail's */
 	char text[TEXT_MAX];
 	uint32_t text_len;
 } rig;
@@ -545,93 +542,6 @@ a_failed_key_ends_its_get(void **state)
 	assert_string_equal(compose(SPARES), "VALUE a 5 1\r\n1\r\nSERVER_ERROR busy\r\nMN\r\n");
 }
 
-/* Hands the frame on at `from`; the next worker parses the same payload again. */
-static void
-travel(uint16_t from)
-{
-	rig.datagram.mail = &rig.mail;
-	rig.frame.travels = true;
-	rig.frame.travel_from = from;
-	assert_string_equal(compose(SPARES), "");
-	assert_int_equal(rig.mail.first_op, from);
-	rig.frame.travels = false;
-}
-
-static void
-a_travelling_reply_keeps_the_order_of_its_commands(void **state)
-{
-	(void)state;
-	rig.mail = (struct mail){ .reply = rig.reply, .reply_size = sizeof rig.reply };
-	parse("mn\r\ngat 1 a b\r\ndelete c\r\n");
-	rig.responses[1] = hit("one");
-	rig.responses[2] = hit("two");
-	travel(2);
-	assert_memory_equal(rig.mail.reply, "MN\r\nVALUE a 5 3\r\none\r\n", 22);
-	memset(&rig.responses[1], 0xee, sizeof rig.responses[1]); /* the other worker has no response */
-	travel(3);
-	assert_string_equal(compose(1), /* the last spare is good for a reply that came so far */
-	    "MN\r\nVALUE a 5 3\r\none\r\nVALUE b 5 3\r\ntwo\r\nEND\r\nDELETED\r\n");
-}
-
-static void
-a_travelling_reply_too_long_for_its_slot_fails_that_command_only(void **state)
-{
-	static char value[MAIL_REPLY_MAX];
-
-	(void)state;
-	memset(value, 'v', sizeof value - 1);
-	rig.mail = (struct mail){ .reply = rig.reply, .reply_size = sizeof rig.reply };
-	parse("mn\r\ngat 1 a b\r\nmn\r\n");
-	rig.responses[1] = hit(value);
-	rig.responses[2] = hit("two");
-	travel(2);
-	assert_string_equal(compose(SPARES), "MN\r\nSERVER_ERROR out of memory writing response\r\nMN\r\n");
-}
-
-/* The last bytes of a mail are for error lines. */
-static void
-a_slot_keeps_room_for_error_lines(void **state)
-{
-	const uint16_t start = MAIL_REPLY_MAX - MEMCACHED_STREAM_RESERVE - 20;
-
-	(void)state;
-	rig.mail = (struct mail){ .reply = rig.reply, .reply_size = sizeof rig.reply };
-	parse("get a\r\nmn\r\nget a\r\nmn\r\n");
-	rig.responses[0] = rig.responses[2] = hit("twenty bytes and more");
-	rig.mail.reply_len = start;
-	travel(3);
-	assert_int_equal(rig.mail.reply_len, start + 3 * 45);
-	assert_memory_equal(rig.mail.reply + start, "SERVER_ERROR out of memory writing response\r\nSERVER_ERROR", 57);
-	rig.mail = (struct mail){ .reply = rig.reply, .reply_size = sizeof rig.reply };
-	rig.mail.reply_len = start - 30;
-	travel(3);
-	assert_memory_equal(rig.mail.reply + start - 30, "VALUE a 5 21\r\ntwenty bytes and more\r\nEND\r\nMN\r\nSERVER", 52);
-}
-
-static void
-a_slot_that_is_full_ends_the_reply_and_is_counted(void **state)
-{
-	char text[1024] = "";
-	uint32_t i = 0;
-
-	(void)state;
-	rig.mail = (struct mail){ .reply = rig.reply, .reply_size = sizeof rig.reply };
-	rig.mail.reply_len = MAIL_REPLY_MAX - 20;
-	memset(rig.mail.reply, '.', sizeof rig.reply);
-	for (; i < 10; i++)
-		strcat(text, "shutdown\r\n");
-	parse(text);
-	rig.datagram.mail = &rig.mail;
-	rig.frame.travels = true;
-	rig.frame.travel_from = 9;
-	compose(SPARES);
-	assert_int_equal(rig.mail.reply_len, MAIL_REPLY_MAX - 20);
-	assert_int_equal(rig.counters.drops[DROP_NO_SPARE], 1);
-	rig.frame.travels = false;
-	compose(SPARES);
-	assert_int_equal(rig.text_len, MAIL_REPLY_MAX - 20);
-}
-
 int
 main(void)
 {
@@ -656,10 +566,6 @@ main(void)
 		cmocka_unit_test(a_reply_without_room_becomes_an_error_line_and_the_next_command_is_answered),
 		cmocka_unit_test(a_binary_reply_without_room_becomes_an_error_for_its_packet),
 		cmocka_unit_test(a_failed_key_ends_its_get),
-		cmocka_unit_test(a_travelling_reply_keeps_the_order_of_its_commands),
-		cmocka_unit_test(a_travelling_reply_too_long_for_its_slot_fails_that_command_only),
-		cmocka_unit_test(a_slot_keeps_room_for_error_lines),
-		cmocka_unit_test(a_slot_that_is_full_ends_the_reply_and_is_counted),
 	};
 
 	return cmocka_run_group_tests_name("memcached", tests, NULL, NULL);

@@ -6,7 +6,6 @@
 
 #include <cmocka.h>
 
-#include "proto/answers.h"
 #include "serve/route.h"
 
 enum { SLOT_OF_FOO = 12182, SLOT_OF_BAR = 5061, ME = 0x1234 };
@@ -249,9 +248,8 @@ a_wrong_slot_in_a_request_misroutes_no_key(void **state)
 static void
 the_asker_is_derived_from_the_frame(void **state)
 {
-	struct answers answers = { .ops = 1 };
 	struct mail another_workers = { .service = SERVICE_NATIVE },
-	    another_nodes = { .forwarded = true, .target = ME + 1 }, answered = { .answers = &answers },
+	    another_nodes = { .forwarded = true, .target = ME + 1 },
 	    for_us = { .target = ME }, for_another = { .target = ME + 1 }, for_itself = { .local = true };
 	const struct {
 		struct mail *mail;
@@ -263,10 +261,8 @@ the_asker_is_derived_from_the_frame(void **state)
 		{ NULL, SERVICE_NATIVE, 6, ASKER_CLIENT, ASKER_CLIENT },
 		{ NULL, SERVICE_NATIVE, 7, ASKER_CLIENT, ASKER_CLIENT },
 		{ NULL, SERVICE_NATIVE, 8, ASKER_AHEAD, ASKER_CLIENT },
-		{ NULL, SERVICE_MEMCACHED, 8, ASKER_CLIENT, ASKER_CLIENT },
 		{ &another_workers, SERVICE_NATIVE, 8, ASKER_CLIENT, ASKER_CLIENT },
 		{ &another_nodes, SERVICE_NATIVE, 8, ASKER_ROUTED, ASKER_ROUTED },
-		{ &answered, SERVICE_MEMCACHED, 0, ASKER_ROUTED, ASKER_ROUTED },
 		{ &for_us, SERVICE_NATIVE, 0, ASKER_ROUTED, ASKER_CLIENT },
 		{ &for_another, SERVICE_NATIVE, 0, ASKER_OF_MEMBER, ASKER_CLIENT },
 		{ &for_itself, SERVICE_NATIVE, 0, ASKER_HERE, ASKER_HERE },

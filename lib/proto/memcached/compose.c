@@ -8,7 +8,7 @@
 #include "proto/memcached/composer.h"
 #include "proto/memcached/session.h"
 
-/* mail->reply_state */
+/* memcached_composer.state */
 enum {
 	REPLY_WHOLE = 0,
 	REPLY_COMMAND_FAILED, /* the command that goes on has its error line: its other keys are silent */
@@ -24,8 +24,6 @@ put_line(struct memcached_composer *c, enum memcached_line line)
 static bool
 is_read(const struct request *request)
 {
-	if (request->op == OP_ANSWERED)
-		return request->options & REQUEST_WAS_READ;
 	return op_is_read(request->op) || request->op == OP_KEYS;
 }
 
@@ -222,9 +220,9 @@ put_no_room(struct memcached_composer *c, const struct memcached_stream_mark *ma
 	}
 }
 
-/* The requests of one command from i on, but none from `stop` on. Returns the next command's. */
+/* The requests of one command from i on. Returns the next command's. */
 static uint32_t
-compose_command(struct memcached_composer *c, uint32_t i, uint32_t stop)
+compose_command(struct memcached_composer *c, uint32_t i)
 {
 	struct memcached_stream_mark mark = memcached_stream_mark(&c->stream);
 
@@ -236,20 +234,20 @@ compose_command(struct memcached_composer *c, uint32_t i, uint32_t stop)
 		if (c->stream.full)
 			put_no_room(c, &mark, i);
 		i++;
-	} while (i < stop && goes_on(c, i));
+	} while (goes_on(c, i));
 	if (c->state == REPLY_COMMAND_FAILED && !goes_on(c, i) && !is_cut(c, i))
 		c->state = REPLY_WHOLE;
 	return i;
 }
 
 static void
-compose_commands(struct memcached_composer *c, uint32_t first, uint32_t stop)
+compose_commands(struct memcached_composer *c)
 {
 	struct memcached_stream_mark mark;
 
-	for (uint32_t i = first; i < stop && c->state != REPLY_FULL;)
-		i = compose_command(c, i, stop);
-	if (stop < c->count || !c->frame || c->frame->verdict != MEMCACHED_CUT || c->state == REPLY_FULL)
+	for (uint32_t i = 0; i < c->count && c->state != REPLY_FULL;)
+		i = compose_command(c, i);
+	if (!c->frame || c->frame->verdict != MEMCACHED_CUT || c->state == REPLY_FULL)
 		return;
 	mark = memcached_stream_mark(&c->stream);
 	put_limit_error(c, c->count);
@@ -257,49 +255,22 @@ compose_commands(struct memcached_composer *c, uint32_t first, uint32_t stop)
 		put_no_room(c, &mark, c->count);
 }
 
-static void
-compose_into_slot(struct memcached_composer *c)
-{
-	struct mail *mail = c->frame->datagram->mail;
-
-	CHECK(mail && mail->first_op <= c->frame->travel_from);
-	c->stream = memcached_stream_of_buffer(mail->reply + mail->reply_len,
-	    MAIL_REPLY_MAX - mail->reply_len);
-	compose_commands(c, mail->first_op, c->frame->travel_from);
-	mail->reply_len = (uint32_t)(c->stream.at - mail->reply);
-	mail->first_op = (uint8_t)c->frame->travel_from;
-	mail->reply_state = c->state;
-}
-
 uint32_t
 memcached_compose(const struct frame *frame, const struct request *requests,
     const struct response *responses, const struct now *now, struct spares *spares,
     const struct refusal_log *refusals, struct reply *replies)
 {
-	const struct mail *mail = frame->datagram->mail;
 	struct memcached_composer c = {
 		.frame = frame, .text = view_of(frame->datagram->payload, frame->datagram->payload_len),
 		.requests = requests, .responses = responses, .count = frame->count, .now = now,
-		.state = mail ? mail->reply_state : REPLY_WHOLE, .binary = memcached_is_binary(frame->datagram),
-		.client = { refusals, &frame->datagram->peer },
+		.binary = memcached_is_binary(frame->datagram), .client = { refusals, &frame->datagram->peer },
+		.stream = memcached_stream_of_spares(spares, replies, &frame->datagram->peer),
 	};
-	uint8_t before = c.state;
 
-	if (frame->travels) {
-		compose_into_slot(&c);
-	} else {
-		c.stream = memcached_stream_of_spares(spares, replies, &frame->datagram->peer);
-		c.stream.reserve = !mail;
-		if (mail)
-			memcached_stream_put(&c.stream, view_of(mail->reply, mail->reply_len));
-		c.stream.reserve = true;
-		if (c.stream.full)
-			c.state = REPLY_FULL;
-		compose_commands(&c, mail ? mail->first_op : 0, frame->count);
-	}
-	if (c.state == REPLY_FULL && before != REPLY_FULL)
+	compose_commands(&c);
+	if (c.state == REPLY_FULL)
 		counters_bump(&refusals->counters->drops[DROP_NO_SPARE], 1);
-	return frame->travels ? 0 : memcached_stream_finish(&c.stream, frame->request_id);
+	return memcached_stream_finish(&c.stream, frame->request_id);
 }
 
 bool
@@ -315,7 +286,7 @@ memcached_compose_pass(struct stream_reply *reply)
 	};
 
 	c.stream.session = session;
-	compose_commands(&c, 0, reply->count);
+	compose_commands(&c);
 	session->failed = c.state == REPLY_COMMAND_FAILED;
 	return memcached_stream_flush(&c.stream);
 }

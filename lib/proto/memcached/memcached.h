@@ -5,8 +5,7 @@
  *   in memcached 1.6.18's wording; several commands a datagram are answered as
  *   one reply stream cut into datagrams. doc/reference/MEMCACHED.md lists what differs.
  * Threads: any; no state but the caller's. Memory: borrowed; no copies of keys or values.
- * Invariants: 1. The same payload parses into the same requests on every worker,
- *   relative expiries apart. 2. Requests of one command share text_at and follow
+ * Invariants: 1. Requests of one command share text_at and follow
  *   each other; only get commands have more than one.
  * Bounds: FRAME_OPS_MAX requests a datagram. A get that would pass the limit is one
  *   error line; commands behind the limit are not executed and one line says so.
@@ -15,7 +14,6 @@
 #ifndef PROTO_MEMCACHED_MEMCACHED_H
 #define PROTO_MEMCACHED_MEMCACHED_H
 
-#include "base/mail.h"
 #include "base/now.h"
 #include "base/pkt.h"
 #include "base/refusal.h"
@@ -47,8 +45,7 @@ memcached_is_binary(const struct datagram *datagram)
  * In the binary protocol each packet is one request. False (DROP_MEMCACHED_BINARY) if the first packet is incomplete;
  * an incomplete packet behind it is ignored. An error that would close a connection ends the datagram.
  *
- * With datagram->mail set, all requests are returned all the same; those
- * before mail->first_op are not to be executed again. `refusals` may be NULL.
+ * `refusals` may be NULL.
  *
  * Execution: OP_STATS names its group in key: "memcached", or "memcached " and settings, items, slabs, sizes, conns;
  * the response's value is text, one "name value" a line, and composing makes the
@@ -63,17 +60,10 @@ bool memcached_parse(struct datagram *datagram, const struct now *now,
  * Composes the reply stream of one frame. `requests` and `responses` are the
  * frame's own runs (element 0 is its first request).
  *
- * Not travelling: writes datagram->mail->reply, if there is a mail, then
- * the replies of requests [mail->first_op or 0, count) into spares, as
- * datagrams of at most MEMCACHED_UDP_REPLY_MAX bytes. Returns replies appended:
+ * Writes the replies into spares, as datagrams of at most MEMCACHED_UDP_REPLY_MAX bytes. Returns replies appended:
  * 0 when every command was quiet. A reply that does not fit the spares left is
  * "SERVER_ERROR out of memory writing response"; when not even that has a spare,
  * the rest goes unanswered and DROP_NO_SPARE counts it, among the counters of `refusals`.
- *
- * Travelling (frame->travels): appends the text of requests [mail->first_op,
- * travel_from) to datagram->mail->reply, then sets mail->first_op =
- * travel_from. The caller has set datagram->mail; in a fresh mail first_op,
- * reply_len and reply_state are 0. Returns 0.
  */
 uint32_t memcached_compose(const struct frame *frame, const struct request *requests,
     const struct response *responses, const struct now *now, struct spares *spares,

@@ -5,7 +5,7 @@
 #include "proto/memcached/parser.h"
 #include "proto/memcached/session.h"
 
-_Static_assert(FRAME_OPS_MAX <= UINT8_MAX, "request->index and mail->first_op are bytes");
+_Static_assert(FRAME_OPS_MAX <= UINT8_MAX, "request->index is a byte");
 
 struct request *
 memcached_parser_add(struct memcached_parser *p, enum op op, uint32_t verb)

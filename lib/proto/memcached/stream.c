@@ -14,14 +14,6 @@ memcached_stream_of_spares(struct spares *spares, struct reply *replies,
 }
 
 struct memcached_stream
-memcached_stream_of_buffer(void *buffer, uint32_t size)
-{
-	return (struct memcached_stream){
-		.at = buffer, .end = (uint8_t *)buffer + size, .reserve = true,
-	};
-}
-
-struct memcached_stream
 memcached_stream_of_outq(struct blocks *blocks, struct outq *out, void *gather)
 {
 	return (struct memcached_stream){
@@ -41,17 +33,6 @@ memcached_stream_flush(struct memcached_stream *stream)
 	return !stream->full;
 }
 
-/* Bytes that may go in without another datagram. */
-static size_t
-room(const struct memcached_stream *stream)
-{
-	size_t left = (size_t)(stream->end - stream->at);
-
-	if (stream->spares || stream->out || !stream->reserve)
-		return left;
-	return left > MEMCACHED_STREAM_RESERVE ? left - MEMCACHED_STREAM_RESERVE : 0;
-}
-
 /* Begins another datagram, if the stream is one of datagrams and a spare may be taken. */
 static bool
 grow(struct memcached_stream *stream)
@@ -60,8 +41,7 @@ grow(struct memcached_stream *stream)
 
 	if (stream->out)
 		return memcached_stream_flush(stream);
-	if (!stream->spares ||
-	    stream->spares->size - stream->spares->used <= (stream->reserve ? 1u : 0u))
+	if (stream->spares->size - stream->spares->used <= (stream->reserve ? 1u : 0u))
 		return false;
 	pkt = spares_take(stream->spares);
 	CHECK(pkt->room >= PKT_UDP_PAYLOAD_OFFSET + MEMCACHED_UDP_REPLY_MAX);
@@ -77,7 +57,7 @@ void
 memcached_stream_put_pieces(struct memcached_stream *stream, struct view bytes)
 {
 	while (bytes.len > 0 && !stream->full) {
-		size_t len = room(stream);
+		size_t len = (size_t)(stream->end - stream->at);
 
 		if (len > bytes.len)
 			len = bytes.len;

@@ -1,17 +1,16 @@
 /*
- * stream.h - reply text on its way into datagrams, into one buffer, or to a connection.
+ * stream.h - reply text on its way into datagrams, or to a connection.
  *
  * Purpose: the composer writes one run of bytes; the stream cuts it into
  *   datagrams of MEMCACHED_UDP_REPLY_MAX bytes taken from spares as they fill,
  *   and numbers them at the end, when their total is known. Of a connection it gathers
  *   small pieces and appends them to the output queue; large values are referred to there.
- * Threads: the caller's. Memory: the caller's spares, replies, buffer or blocks.
+ * Threads: the caller's. Memory: the caller's spares, replies or blocks.
  * Invariants: 1. Every datagram but the last is full. 2. After a put that did not
  *   fit, `full` stays set and nothing more is written until a rewind. A connection's queue
  *   is not rewound: when it is full, the connection ends.
- * Bounds: the last spare, or the last MEMCACHED_STREAM_RESERVE bytes of a buffer,
- *   are for error lines only (`reserve` cleared), so that a reply that does
- *   not fit can still be answered.
+ * Bounds: the last spare is for error lines only (`reserve` cleared), so that a reply that does not fit can still be
+ *   answered.
  */
 #ifndef PROTO_MEMCACHED_STREAM_H
 #define PROTO_MEMCACHED_STREAM_H
@@ -20,21 +19,18 @@
 #include "base/pkt.h"
 #include "base/view.h"
 
-enum {
-	MEMCACHED_STREAM_RESERVE = 256,
-	MEMCACHED_STREAM_GATHER = 2048, /* what a connection's replies are gathered in */
-};
+enum { MEMCACHED_STREAM_GATHER = 2048 }; /* what a connection's replies are gathered in */
 
 struct memcached_stream {
 	uint8_t *at, *end;       /* room left in the present datagram or buffer */
 	bool full;               /* something did not fit */
 	bool reserve;            /* keep the reserve */
-	/* datagrams; spares is NULL for a buffer */
+	/* datagrams */
 	struct spares *spares;
 	struct reply *replies;
 	uint32_t count;          /* of replies begun */
 	const struct endpoint *peer;
-	/* a connection; out is NULL for the others */
+	/* a connection; out is NULL for datagrams */
 	struct outq *out;
 	struct blocks *blocks;
 	struct memcached_session *session; /* if a value may be large (large.h) */
@@ -49,7 +45,6 @@ struct memcached_stream_mark {
 
 struct memcached_stream memcached_stream_of_spares(struct spares *spares, struct reply *replies,
     const struct endpoint *peer);
-struct memcached_stream memcached_stream_of_buffer(void *buffer, uint32_t size);
 /* `gather` has MEMCACHED_STREAM_GATHER bytes. */
 struct memcached_stream memcached_stream_of_outq(struct blocks *blocks, struct outq *out, void *gather);
 
@@ -61,8 +56,7 @@ memcached_stream_put(struct memcached_stream *stream, struct view bytes)
 {
 	uint8_t *at = stream->at;
 
-	if (stream->full || bytes.len == 0 ||
-	    (size_t)(stream->end - at) < (size_t)bytes.len + MEMCACHED_STREAM_RESERVE) {
+	if (stream->full || bytes.len == 0 || (size_t)(stream->end - at) < bytes.len) {
 		memcached_stream_put_pieces(stream, bytes);
 		return;
 	}

@@ -39,7 +39,7 @@ start_frame(struct frame *frame, struct datagram *datagram)
 	frame->service = SERVICE_NATIVE;
 	frame->proven = datagram->mail && datagram->mail->proven;
 	frame->authenticated = false;
-	frame->travels = false;
+	frame->is_put_off = false;
 }
 
 /*

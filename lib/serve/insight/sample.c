@@ -22,8 +22,7 @@ is_answered_here(const struct burst *burst, const struct frame *frame, uint32_t 
 	const uint32_t index = place - frame->first;
 
 	return !(burst->requests[place].flags & REQUEST_FOREIGN) && index >= (mail ? mail->first_op : 0) &&
-	    index < (frame->travels ? frame->travel_from : frame->count) &&
-	    (!mail || mail->budget != MAIL_PAUSED || index < frame->travel_from);
+	    !frame->is_put_off && (!mail || mail->budget != MAIL_PAUSED || index < frame->paused_at);
 }
 
 /* The field `value` of a GET is not set, even once the GET has become OP_ANSWERED. */
@@ -104,10 +103,11 @@ add_source(struct serve *serve, const struct burst *burst, const struct frame *f
 
 	if (frame->turn || (mail && (mail->ask || mail_keeps_reply(mail))))
 		return;
+	if (frame->service == SERVICE_MEMCACHED && frame->ask && !frame->ask->is_counted)
+		return; /* it has been a frame before */
 	if (is_answered_here(burst, frame, place))
 		size = exchange_size(burst, place);
-	else if (mail || !op_has_key(request->op) ||
-	    (frame->service != SERVICE_NATIVE && route_is_ours(serve, request->slot)))
+	else if (mail || !op_has_key(request->op))
 		return;
 	hot_add_source(own_hot(serve), burst->now.mono_ns, frame->datagram->peer.ip, NULL,
 	    (struct hot_sample){ { weight, (uint64_t)size * weight }, size });

@@ -49,7 +49,8 @@ track_author(struct serve *serve, const struct frame *frame)
 
 	if (frame && frame->turn)
 		author = author_of(serve->config.worker, frame->turn->id);
-	else if (mail && mail->service == SERVICE_ASK && mail->home < WORKER_MAX)
+	else if (mail && mail->service == SERVICE_ASK && mail->home < WORKER_MAX &&
+	    mail->ask->service != SERVICE_MEMCACHED)
 		author = author_of(mail->home, mail->ask->id);
 	shard_set_author(serve->shard, author);
 }

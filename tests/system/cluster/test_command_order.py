@@ -110,5 +110,4 @@ def test_a_read_sees_the_writes_before_it_and_no_others(cluster, run):
         time.sleep(REST_S)
         assert run(cluster.machine, number % 3, steps) == expected, steps
     level, is_local = cluster.settings["cluster.read-consistency"], count_replica_reads(cluster) > reads_before
-    if run is not over_memcached_udp:  # such a datagram stays only if all of its commands can
-        assert is_local == (run is after_readonly or level == "one" or (level == "quorum" and run is not over_meta))
+    assert is_local == (run is after_readonly or level == "one" or (level == "quorum" and run is not over_meta))

@@ -72,6 +72,13 @@ step_queue_is_owner(const struct serve *serve, const struct mail *mail)
 	return mail == serve->steps.owner && mail->step.is_long;
 }
 
+/* The sender of a datagram does not wait long, and nothing slows it down. */
+static bool
+is_patient(const struct mail *mail)
+{
+	return mail->service == SERVICE_ASK && mail->ask->service != SERVICE_MEMCACHED;
+}
+
 bool
 step_queue_take(struct serve *serve, const struct now *now, struct mail *mail)
 {
@@ -81,7 +88,7 @@ step_queue_take(struct serve *serve, const struct now *now, struct mail *mail)
 	if (mail == queue->owner)
 		long_step_end(serve, now);
 	if (queue->is_running)
-		mail_line_add(mail->service == SERVICE_ASK ? &queue->asks : &queue->datagrams, mail);
+		mail_line_add(is_patient(mail) ? &queue->asks : &queue->datagrams, mail);
 	else if (mail->step.is_long)
 		long_step_begin(serve, mail);
 	return queue->is_running;
