@@ -14,16 +14,16 @@
 #include "serve/redis/run/step_board.h"
 #include "serve/state.h"
 
-enum { CONNECTIONS = 128, PIPELINE_MAX = 16, VALUE_LEN = 64, COMMAND_LEN_MAX = 160 };
+enum { CONNECTIONS = 128, PIPELINE_MAX = 16, VALUE_MAX = 65536, TEXT_MAX = 96 /* beside the value */ };
 
 static const struct command {
 	const char *name, *head, *middle; /* the text in front of the key, and behind it */
 	bool has_value;
 } commands[] = {
-	{ "SET", "*3\r\n$3\r\nSET\r\n$16\r\n", "\r\n$64\r\n", true },
+	{ "SET", "*3\r\n$3\r\nSET\r\n$16\r\n", "", true },
 	{ "INCR", "*2\r\n$4\r\nINCR\r\n$16\r\n", "", false },
-	{ "HSET", "*4\r\n$4\r\nHSET\r\n$16\r\n", "\r\n$5\r\nfield\r\n$64\r\n", true },
-	{ "LPUSH", "*3\r\n$5\r\nLPUSH\r\n$16\r\n", "\r\n$64\r\n", true },
+	{ "HSET", "*4\r\n$4\r\nHSET\r\n$16\r\n", "\r\n$5\r\nfield", true },
+	{ "LPUSH", "*3\r\n$5\r\nLPUSH\r\n$16\r\n", "", true },
 };
 
 struct client {
@@ -31,15 +31,17 @@ struct client {
 	struct view unread;
 	uint32_t awaited; /* replies */
 	bool is_open;
-	uint8_t text[PIPELINE_MAX * COMMAND_LEN_MAX];
+	uint8_t *text;
 };
 
 static struct {
 	const struct command *command;
-	uint32_t keys;
+	uint32_t keys, value_len;
 	double seconds;
 	bool alone;
-} options = { commands, 2000000, 1, false };
+} options = { commands, 2000000, 64, 1, false };
+
+static char value_head[16];
 
 static struct crew_member workers[2];
 static struct client clients[CONNECTIONS];
@@ -71,8 +73,8 @@ send_pipeline(struct client *client, uint32_t depth)
 		workload_key(at = put_text(at, options.command->head), key);
 		at = put_text(at + WORKLOAD_KEY_LEN, options.command->middle);
 		if (options.command->has_value) {
-			workload_value(at, VALUE_LEN, key);
-			at += VALUE_LEN;
+			workload_value(at = put_text(at, value_head), 64, key); /* the rest stays as it is */
+			at += options.value_len;
 		}
 		at = put_text(at, "\r\n");
 	}
@@ -83,7 +85,7 @@ send_pipeline(struct client *client, uint32_t depth)
 static void
 take_replies(struct client *client)
 {
-	uint8_t text[PIPELINE_MAX * COMMAND_LEN_MAX];
+	uint8_t text[PIPELINE_MAX * TEXT_MAX];
 	const uint32_t len = client->out.len;
 
 	if (len == 0)
@@ -191,7 +193,7 @@ static void
 parse_options(int argc, char **argv)
 {
 	static const struct option longs[] = { { "command", 1, 0, 'c' }, { "keys", 1, 0, 'k' },
-		{ "seconds", 1, 0, 't' }, { "alone", 0, 0, 'a' }, { 0 } };
+		{ "seconds", 1, 0, 't' }, { "value-len", 1, 0, 'v' }, { "alone", 0, 0, 'a' }, { 0 } };
 	const struct command *end = commands + sizeof commands / sizeof *commands;
 	bool is_wrong = false;
 
@@ -203,16 +205,19 @@ parse_options(int argc, char **argv)
 				options.command++;
 			break;
 		case 'k': options.keys = (uint32_t)strtoul(optarg, NULL, 10); break;
+		case 'v': options.value_len = (uint32_t)strtoul(optarg, NULL, 10); break;
 		case 't': options.seconds = strtod(optarg, NULL); break;
 		case 'a': options.alone = true; break;
 		default: is_wrong = true; break;
 		}
 	}
-	if (is_wrong || options.command == end || options.keys < 1024 || options.seconds <= 0) {
-		fputs("usage: bench_writer [--command SET|INCR|HSET|LPUSH] [--keys N] [--seconds S] [--alone]\n",
-		    stderr);
+	if (is_wrong || options.command == end || options.keys < 1024 || options.seconds <= 0 ||
+	    options.value_len < 64 || options.value_len > VALUE_MAX) {
+		fputs("usage: bench_writer [--command SET|INCR|HSET|LPUSH] [--keys N] [--value-len 64..65536] "
+		    "[--seconds S] [--alone]\n", stderr);
 		exit(2);
 	}
+	snprintf(value_head, sizeof value_head, "\r\n$%u\r\n", options.value_len);
 }
 
 int
@@ -236,9 +241,12 @@ main(int argc, char **argv)
 		crew_start(workers, i, store);
 	}
 	receiver = &workers[store_shard_count(store) - 1];
-	CHECK(blocks_init(&blocks, 64 << 20));
-	for (uint32_t i = 0; i < CONNECTIONS; i++)
+	CHECK(blocks_init(&blocks, 1 << 30));
+	for (uint32_t i = 0; i < CONNECTIONS; i++) {
+		clients[i].text = calloc(PIPELINE_MAX, TEXT_MAX + options.value_len);
+		CHECK(clients[i].text);
 		make_due(i);
+	}
 	CHECK(options.alone || pthread_create(&writer, NULL, writer_main, &workers[0]) == 0);
 	crew_allow_cpus(1, 1);
 	reclaim_register();

@@ -61,6 +61,7 @@ struct ask {
 	bool ready;                /* nothing is left to be asked for */
 	bool waits;                /* all its requests go to their owners by mail, this worker included */
 	bool has_later;            /* its restored frame leaves requests to a later stage (serve/read_order.h) */
+	bool has_offers;           /* some of its requests have REQUEST_OFFERS_ITEM */
 	bool granted;              /* its unfinished reply has its turn (serve/budget.h) */
 	bool was_held;             /* its reply has waited for blocked clients (serve/notify/blocked.h) */
 	bool flushed;              /* a flush was run here, which is to be committed before the pass is answered */

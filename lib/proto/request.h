@@ -90,6 +90,7 @@ enum request_flag {
 	REQUEST_FOR_LEADER = 1 << 24,    /* serve: this replica does not answer it */
 	REQUEST_AFTER = 1 << 25, /* with ONCE: only after the client's write number `sequence - after` (serve/pipeline.h) */
 	REQUEST_HAS_DIGEST = 1 << 26, /* serve: the worker that has received it has computed `digest` */
+	REQUEST_OFFERS_ITEM = 1 << 27, /* serve: that worker has built the item of this SET, in `offer` */
 };
 
 /* What protocols over streams ask beyond request_flag; `options` is only read of operations other than a plain GET. */
@@ -213,6 +214,7 @@ struct request {
 		 * found in this burst
 		 */
 		struct item *item;
+		struct offer *offer;    /* REQUEST_OFFERS_ITEM (serve/offer.h) */
 		struct long_text *text; /* that has a value longer than VALUE_LEN_MAX; NULL: a block has it */
 	};
 };

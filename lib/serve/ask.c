@@ -8,6 +8,7 @@
 #include "serve/body.h"
 #include "serve/flush.h"
 #include "serve/level.h"
+#include "serve/offer.h"
 #include "serve/pipeline.h"
 #include "serve/read.h"
 #include "serve/room.h"
@@ -86,6 +87,7 @@ mail_plan(struct serve *serve, struct burst *burst, struct ask *ask, const struc
 		digest_keys(serve->config.store, ask->requests, ask->count);
 		for (uint32_t i = 0; i < ask->count; i++)
 			ask->requests[i].flags |= REQUEST_HAS_DIGEST;
+		offers_build(serve, ask, plan);
 	}
 	for (uint32_t left = plan->workers; left != 0; left &= left - 1)
 		send_mail(serve, burst, ask, plan->at[__builtin_ctz(left)], (uint32_t)__builtin_ctz(left));
@@ -485,6 +487,8 @@ ask_home(struct serve *serve, struct burst *burst, struct mail *mail)
 	unload(serve, ask, mail);
 	if (--ask->out > 0)
 		return;
+	if (ask->has_offers)
+		offers_settle(serve, ask);
 	for (uint64_t left = ops; left != 0; left &= left - 1) {
 		uint32_t i = (uint32_t)__builtin_ctzll(left);
 

@@ -7,13 +7,6 @@
 #include "serve/state.h"
 #include "serve/write.h"
 
-/* Only what makes up the whole new value can stand in its item from the start. */
-static bool
-is_whole_value(const struct request *request)
-{
-	return request->op == OP_SET && !(request->options & (REQUEST_COMPARE | REQUEST_NEW_CAS));
-}
-
 /* Items of values on their way have a quarter of the shard: whoever announces much and sends nothing evicts no more. */
 static bool
 has_share(const struct serve *serve, uint64_t bytes)
@@ -61,12 +54,12 @@ find_room(struct serve *serve, const struct now *now, struct blocks *blocks, str
 	}
 	route_find_slot(request);
 	/* What has to wait for room comes into a block, and is stored when it is whole. */
-	if (route_is_here(serve, request->slot) && is_whole_value(request) && !is_kept(serve, blocks, body->len) && has_share(serve, size) &&
-	    room_has(serve, now, size)) {
+	if (route_is_here(serve, request->slot) && request_is_whole_value(request) &&
+	    !is_kept(serve, blocks, body->len) && has_share(serve, size) && room_has(serve, now, size)) {
 		body->item = write_take(serve, now, request->key, body->len, &response);
 		body->status = body->item ? OP_STATUS_OK : response.status;
 		serve->streams.body_bytes += body->item ? bytes_of_item(body->item) : 0;
-	} else {
+	} else if (serve->copied || !offer_begin(serve, blocks, request, body->len, &body->offer)) {
 		body->block = blocks_take(blocks, body->len);
 		body->status = body->block ? OP_STATUS_OK : OP_STATUS_OUT_OF_MEMORY;
 	}
@@ -96,7 +89,9 @@ body_begin(struct serve *serve, const struct now *now, struct blocks *blocks, co
 static uint8_t *
 bytes_of(const struct stream_body *body)
 {
-	return body->item ? item_value_room(body->item) : body->lent ? body->lent : body->block;
+	struct item *item = body->item ? body->item : body->offer.item;
+
+	return item ? item_value_room(item) : body->lent ? body->lent : body->block;
 }
 
 uint8_t *
@@ -156,11 +151,22 @@ body_claim(struct serve *serve, const struct now *now, struct stream_body *body,
 	}
 }
 
+/* A numbered write may be repeated, and then needs its value. */
+void
+body_offer(struct stream_body *body, struct ask *ask)
+{
+	struct request *request = ask->requests;
+
+	if (body->offer.item && request_is_whole_value(request) && !(request->flags & REQUEST_ONCE))
+		offer_attach(ask, request, &body->offer);
+}
+
 void
 body_release(struct serve *serve, struct blocks *blocks, struct stream_body *body)
 {
 	if (body->item)
 		shard_give(serve->shard, let_go(serve, body));
+	offer_end(serve, &body->offer);
 	if (body->block)
 		blocks_give(blocks, body->block, body->len);
 	blocks_give(blocks, body, body->size);

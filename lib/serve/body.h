@@ -3,8 +3,9 @@
  *
  * Purpose: a storage command whose value is not whole yet (proto/stream.h) gets room for it, and the value's bytes go there
  *   as they come: into the item that will be published, when the key is this worker's and such items have not used up their
- *   share of the shard; else into a block, which the owner is asked with, or copies. What has no room is swallowed, and
- *   answered with the reason. A parser that gathers a long command lends its own room instead.
+ *   share of the shard. Another worker is offered the item (offer.h). Otherwise the bytes go into a block, which the
+ *   owner copies. What has no room is swallowed, and answered with the reason. A parser that gathers a long command
+ *   lends its own room instead.
  * Threads: the worker's lcore. Memory: blocks, and an item taken and not yet published (counted in the store's budget).
  * Invariants: 1. `item` is unpublished and nobody else's. 2. at most one body a connection.
  * Bounds: one a connection; each VALUE_LEN_MAX. A connection that ends gives all of it back.
@@ -12,13 +13,14 @@
 #ifndef SERVE_BODY_H
 #define SERVE_BODY_H
 
-#include "serve/serve.h"
+#include "serve/offer.h"
 
 enum { BODY_SWALLOW = 16384 };
 
 struct stream_body {
 	struct request request; /* its key stands in `key` */
 	struct item *item;      /* NULL: none, or given away */
+	struct offer offer;     /* of another worker's item */
 	uint8_t *block;         /* NULL: none */
 	uint8_t *lent;          /* the parser's own room; NULL: none */
 	uint32_t size;          /* of this struct's own block */
@@ -42,6 +44,8 @@ struct view body_value(const struct stream_body *body);
  * why there is none. Nothing when it is none of this worker's business.
  */
 void body_claim(struct serve *serve, const struct now *now, struct stream_body *body, struct request *request, struct response *response) ON_WORKER;
+/* The first request of a pass that waits is the body's. */
+void body_offer(struct stream_body *body, struct ask *ask);
 void body_release(struct serve *serve, struct blocks *blocks, struct stream_body *body) ON_WORKER;
 
 #endif

@@ -109,6 +109,7 @@ struct serve {
 	struct now now;                /* in a cluster: of this burst */
 	struct flush_checked flush_checked;
 	uint64_t room_kept;    /* bytes for writes of this burst that were told that there is room (room.h) */
+	uint64_t offered_bytes; /* of the values in this worker's offers (offer.h) */
 	uint64_t timed_ns;     /* of this burst's requests that were timed one by one */
 	bool meets_foreign_pages; /* a handler could not read a key, because another worker has its pages */
 	struct flat_reads *flat_reads;

@@ -212,6 +212,8 @@ go(struct visit *v, const struct stream_pass *pass)
 	stream->ask = pass_route(v->serve, burst, &asker, input, count,
 	    stream->body && stream->body->parsed && stream->body->item, stamp);
 	if (stream->ask) {
+		if (stream->body && stream->body->parsed)
+			body_offer(stream->body, stream->ask);
 		v->turn->pause = true;
 		return;
 	}

@@ -7,6 +7,7 @@
 #include "serve/decimal.h"
 #include "serve/level.h"
 #include "serve/notify/blocked.h"
+#include "serve/offer.h"
 #include "serve/read.h"
 #include "serve/redis/run/command.h"
 #include "serve/replica_read.h"
@@ -71,6 +72,18 @@ write_take(struct serve *serve, const struct now *now, struct view key, uint32_t
 	return check_taken(serve, result, item, response);
 }
 
+static ON_WORKER struct item * __attribute__((noinline))
+take_offer(struct serve *serve, const struct now *now, struct offer *offer, struct response *response)
+{
+	struct item *item = offer->item;
+
+	CHECK(item && offer->shard == serve->shard);
+	item = check_taken(serve, shard_adopt(serve->shard, now, item), item, response);
+	if (item)
+		offer->item = NULL;
+	return item;
+}
+
 struct item *
 write_take_value(struct serve *serve, const struct now *now, const struct request *request, uint64_t expiry_ms,
     struct response *response)
@@ -80,6 +93,8 @@ write_take_value(struct serve *serve, const struct now *now, const struct reques
 
 	if (request->options & REQUEST_ITEM)
 		return request->item;
+	if (__builtin_expect(request->flags & REQUEST_OFFERS_ITEM, 0))
+		return take_offer(serve, now, request->offer, response);
 	if (expiry_ms == 0 && request->client_flags == 0)
 		result = shard_take_plain(serve->shard, now, request->key, request->value.len, &item);
 	else

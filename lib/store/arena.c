@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <jemalloc/jemalloc.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -111,6 +112,7 @@ struct drain {
 
 struct arena {
 	struct pool small, large;
+	_Atomic uint64_t borrowed_bytes; /* of the large pool */
 	unsigned cache; /* explicit thread cache, the owner's */
 	uint32_t gives, eased; /* until a list is looked at; which one was last */
 	struct waiting waiting[CLASSES];
@@ -647,10 +649,43 @@ arena_give(struct arena *arena, void *memory, size_t size)
 		free_block(arena, waiting, memory, arena->small.flags);
 }
 
+/* A block counts as borrowed for longer than jemalloc has it, so that it never takes room from the owner. */
+void *
+arena_borrow(struct arena *arena, size_t size)
+{
+	void *memory;
+
+	CHECK(size >= ARENA_LARGE_MIN);
+	if (arena->region.base) /* only the owner may share new pages */
+		return NULL;
+	arena->borrowed_bytes += arena_cost(size);
+	memory = mallocx(size, arena->large.flags);
+	if (!memory)
+		arena->borrowed_bytes -= arena_cost(size);
+	return memory;
+}
+
+void
+arena_return(struct arena *arena, void *memory, size_t size)
+{
+	sdallocx(memory, size, arena->large.flags);
+	arena->borrowed_bytes -= arena_cost(size);
+}
+
+void
+arena_adopt(struct arena *arena, void *memory, size_t size)
+{
+	(void)memory;
+	arena->borrowed_bytes -= arena_cost(size);
+}
+
 uint64_t
 arena_active(const struct arena *arena)
 {
-	return pool_bytes(&arena->small) + pool_bytes(&arena->large);
+	const uint64_t large = pool_bytes(&arena->large);
+	const uint64_t borrowed = atomic_load_explicit(&arena->borrowed_bytes, memory_order_relaxed);
+
+	return pool_bytes(&arena->small) + (large > borrowed ? large - borrowed : 0);
 }
 
 uint64_t

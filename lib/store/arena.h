@@ -73,6 +73,16 @@ bool arena_has_waiting(const struct arena *arena, size_t size);
 /* Gives back what arena_take(arena, size) returned. */
 void arena_give(struct arena *arena, void *memory, size_t size);
 
+/*
+ * Any thread. Takes a block of at least ARENA_LARGE_MIN that does not count as active, so the owner keeps all the room
+ * that it has made. NULL: the system refuses, or devices read this arena.
+ */
+void *arena_borrow(struct arena *arena, size_t size) MUST_USE;
+/* Any thread. Frees a borrowed block. */
+void arena_return(struct arena *arena, void *memory, size_t size);
+/* Owner. A borrowed block is from now on as if from arena_take. */
+void arena_adopt(struct arena *arena, void *memory, size_t size);
+
 /* Values of 500, 512, 1000 and 1024 bytes are common. With header and key, jemalloc's classes would waste a fifth. */
 static inline bool
 arena_is_above_power(size_t size)

@@ -79,20 +79,14 @@ shard_take_name(struct shard *shard, struct view key)
 	return memory ? shard_begin_name(memory, key) : NULL;
 }
 
+/* Frees and evicts until the budget has room for a block of this size. */
 static inline __attribute__((always_inline)) enum store_result
-take_item(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, bool has_options,
-    uint32_t extra_size, struct item **item)
+make_room(struct shard *shard, const struct now *now, size_t size)
 {
-	size_t size = item_size(key.len, value_len) - (has_options ? 0 : ITEM_OPTIONS_LEN) + extra_size;
-	uint64_t rounded = arena_cost(size), limit = shard_arena_limit(shard);
-	uint8_t *memory;
-	bool is_roomy;
-
-	*item = NULL;
-	if (value_len > VALUE_LEN_MAX)
-		return STORE_TOO_LARGE;
+	const uint64_t rounded = arena_cost(size), limit = shard_arena_limit(shard);
 	/* The reserve is a quarter at most (short_of): while more than that is free, there is room. */
-	is_roomy = arena_active(shard->arena) + rounded <= limit - limit / 4;
+	const bool is_roomy = arena_active(shard->arena) + rounded <= limit - limit / 4;
+
 	/* Freeing faster than SETs take would overflow the arena's lists, and send each block through jemalloc. */
 	if ((!is_roomy || !arena_has_waiting(shard->arena, size) || retire_is_long(&shard->retired)) &&
 	    retire_has_free(&shard->retired))
@@ -103,15 +97,45 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
 		if (arena_active(shard->arena) + rounded > limit && !shard->protection.overdraws)
 			return shard_refuse(shard, now, rounded);
 	}
-	memory = arena_take(shard->arena, size);
-	if (!memory)
-		return STORE_NO_MEMORY;
-	*item = begin_item(memory, has_options, key, value_len);
+	return STORE_OK;
+}
+
+static inline void
+count_taken(struct shard *shard, size_t size)
+{
+	const uint64_t rounded = arena_cost(size);
+
 	shard_count_demand(shard, rounded);
 	if (rounded >= shard->wanted_bytes)
 		shard->wanted_bytes = 0;
 	shard->cache_flushed = false;
+}
+
+static inline __attribute__((always_inline)) enum store_result
+take_item(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, bool has_options,
+    uint32_t extra_size, struct item **item)
+{
+	const size_t size = item_size(key.len, value_len) - (has_options ? 0 : ITEM_OPTIONS_LEN) + extra_size;
+	const enum store_result result = value_len > VALUE_LEN_MAX ? STORE_TOO_LARGE : make_room(shard, now, size);
+	uint8_t *memory;
+
+	*item = NULL;
+	if (result != STORE_OK)
+		return result;
+	memory = arena_take(shard->arena, size);
+	if (!memory)
+		return STORE_NO_MEMORY;
+	*item = begin_item(memory, has_options, key, value_len);
+	count_taken(shard, size);
 	return STORE_OK;
+}
+
+static void
+begin_extra(struct item *item, uint64_t cas)
+{
+	item->mark = ITEM_EXTRA;
+	store_le64(item_extra(item)->cas, cas);
+	item_extra(item)->read_s = 0;
 }
 
 enum store_result
@@ -119,11 +143,40 @@ shard_take_extra(struct shard *shard, const struct now *now, struct view key, ui
 {
 	enum store_result result = take_item(shard, now, key, value_len, true, ITEM_EXTRA_SIZE, item);
 
+	if (result == STORE_OK)
+		begin_extra(*item, cas);
+	return result;
+}
+
+struct item *
+shard_borrow(struct shard *shard, struct view key, uint32_t value_len)
+{
+	const size_t size = item_size(key.len, value_len) + (shard->extra_all ? ITEM_EXTRA_SIZE : 0);
+	uint8_t *memory = arena_borrow(shard->arena, size);
+	struct item *item = memory ? begin_item(memory, true, key, value_len) : NULL;
+
+	CHECK(value_len <= VALUE_LEN_MAX);
+	if (item && shard->extra_all)
+		begin_extra(item, 0);
+	return item;
+}
+
+void
+shard_return(struct shard *shard, struct item *item)
+{
+	arena_return(shard->arena, item_memory(item), item_taken(item));
+}
+
+enum store_result
+shard_adopt(struct shard *shard, const struct now *now, struct item *item)
+{
+	const size_t size = item_taken(item);
+	const enum store_result result = make_room(shard, now, size);
+
 	if (result != STORE_OK)
 		return result;
-	(*item)->mark = ITEM_EXTRA;
-	store_le64(item_extra(*item)->cas, cas);
-	item_extra(*item)->read_s = 0;
+	arena_adopt(shard->arena, item_memory(item), size);
+	count_taken(shard, size);
 	return STORE_OK;
 }
 

@@ -177,6 +177,13 @@ bool shard_is_freeing(const struct shard *shard, const struct now *now) ON_WORKE
 void shard_forget_demand(struct shard *shard) ON_WORKER;
 /* Owner. Gives an unpublished item back. */
 void shard_give(struct shard *shard, struct item *item) ON_WORKER;
+
+/* Any worker. Like shard_take for a large item, but outside the budget (arena_borrow). NULL: the owner must take it. */
+struct item *shard_borrow(struct shard *shard, struct view key, uint32_t value_len) MUST_USE;
+/* Any worker. Frees a borrowed item that the owner has not adopted. */
+void shard_return(struct shard *shard, struct item *item);
+/* Owner. Makes room for a borrowed item, which is then as if from shard_take. After a failure it is still borrowed. */
+enum store_result shard_adopt(struct shard *shard, const struct now *now, struct item *item) MUST_USE ON_WORKER;
 /* Owner. The same after a grace period, so it can be read and pinned in this burst. False: there is no room. */
 bool shard_retire(struct shard *shard, struct item *item) MUST_USE ON_WORKER;
 

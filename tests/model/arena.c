@@ -59,17 +59,40 @@ arena_has_waiting(const struct arena *arena, size_t size)
 }
 
 void *
-arena_take(struct arena *arena, size_t size)
+arena_borrow(struct arena *arena, size_t size)
 {
 	struct block *block = malloc(sizeof *block + size);
 
-	if (!block)
-		return NULL;
+	(void)arena;
+	return block ? block + 1 : NULL;
+}
+
+void
+arena_return(struct arena *arena, void *memory, size_t size)
+{
+	(void)arena, (void)size;
+	free((struct block *)memory - 1);
+}
+
+void
+arena_adopt(struct arena *arena, void *memory, size_t size)
+{
+	struct block *block = (struct block *)memory - 1;
+
 	*block = (struct block){ arena->all.next, &arena->all, size, 0 };
 	block->next->previous = block;
 	arena->all.next = block;
 	atomic_fetch_add_explicit(&arena->active, arena_cost(size), memory_order_relaxed);
-	return block + 1;
+}
+
+void *
+arena_take(struct arena *arena, size_t size)
+{
+	void *memory = arena_borrow(arena, size);
+
+	if (memory)
+		arena_adopt(arena, memory, size);
+	return memory;
 }
 
 void

@@ -21,7 +21,7 @@
 #include "tests/support/lines.h"
 #include "tests/support/serving.h"
 
-enum { CONNECTIONS = 12, KEYS = 8, SPARES = 64, INPUT = 65536, VALUE = 6000 };
+enum { CONNECTIONS = 12, KEYS = 8, SPARES = 64, INPUT = 3 * 65536, VALUE = 20000 };
 
 /* A connection and its client, both on the worker's thread. */
 struct connected {

@@ -258,6 +258,7 @@ rig_streams_stop(void)
 	for (uint32_t i = 0; i < rig.worker_count; i++) {
 		blocks_check(&rig_blocks[i]);
 		assert_int_equal(rig_blocks[i].used, 0);
+		assert_int_equal(rig.workers[i]->s.serve->offered_bytes, 0);
 	}
 	rig_stop();
 	for (uint32_t i = 0; i < RIG_WORKERS; i++)

@@ -511,7 +511,8 @@ a_value_without_room_is_swallowed_and_the_stream_stays_in_step(void **state)
 
 	(void)state;
 	rig_talk(s, "ping\n", "ok\n");
-	/* All but small pieces. */
+	/* All but small pieces, and nothing can be offered either. */
+	rig.workers[0]->s.serve->offered_bytes = rig_blocks[0].region_size;
 	for (uint32_t size = BLOCK_MAX; size > 65536; size /= 2)
 		while ((pieces[count] = blocks_take(&rig_blocks[0], size)))
 			sizes[count++] = size;
@@ -521,6 +522,7 @@ a_value_without_room_is_swallowed_and_the_stream_stays_in_step(void **state)
 	rig_put(s, value, 300000);
 	rig_write(s, "\n");
 	rig_talk(s, keyed("get %s\nping\n", 1), "out_of_memory\nnot_found\nok\n");
+	rig.workers[0]->s.serve->offered_bytes = 0;
 	while (count-- > 0)
 		blocks_give(&rig_blocks[0], pieces[count], sizes[count]);
 	free(value);
