@@ -3,6 +3,8 @@
 #include "tests/unit/resp_fleet_rig.h"
 
 #include "base/prng.h"
+#include "proto/walk.h"
+#include "store/shard.h"
 #include "tests/unit/stream_rig.h"
 
 static int
@@ -501,6 +503,33 @@ who_can_get_every_key_is_told_of_every_key(void **state)
 	talk(s, "FLUSHALL\r\nRANDOMKEY\r\nDBSIZE\r\n", "+OK\r\n$-1\r\n:0\r\n");
 }
 
+static bool
+before_with_time(uint32_t worker)
+{
+	rig.now.mono_ns += NS_PER_MS;
+	return rig_streams_before(worker);
+}
+
+/* The refusal comes before the table is read, so it is enough that the table claims to be large. */
+static void
+a_table_beyond_the_cursors_of_an_earlier_release_is_not_listed_for_it(void **state)
+{
+	struct rig_stream *s = fill_all();
+	struct ring_snapshot *ring = &fleet.rings[1][fleet.turns[1] % 2].snapshot;
+	struct shard *shard = store_shard(rigs[1].store, 0);
+	const uint64_t entries = shard->entries;
+
+	(void)state;
+	ring->feature_level = FEATURE_RELEASE_0_5 - 1;
+	talk(s, "KEYS none\r\n", "*0\r\n");
+	shard->entries = (1 << WALK_POSITION_BITS) + 1;
+	rigs[0].before = before_with_time; /* the walk asks again until its time is up */
+	rig_write(s, "KEYS none\r\n");
+	fleet_settle();
+	shard->entries = entries;
+	assert_non_null(strstr(rig_read(s), "-TRYAGAIN"));
+}
+
 static void
 keys_of_an_absent_node_are_not_left_out_in_silence(void **state)
 {
@@ -610,6 +639,7 @@ main(void)
 		TEST(an_exec_whose_guards_nobody_answered_is_not_nil),
 		TEST(an_exec_with_commands_without_keys_holds_on_any_node),
 		TEST(who_can_get_every_key_is_told_of_every_key),
+		TEST(a_table_beyond_the_cursors_of_an_earlier_release_is_not_listed_for_it),
 		TEST(keys_of_an_absent_node_are_not_left_out_in_silence),
 		TEST(a_connection_that_ends_while_nodes_are_asked_leaves_nothing),
 		TEST(messages_that_are_lost_are_told_or_asked_again),
