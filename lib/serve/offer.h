@@ -2,8 +2,8 @@
  * offer.h - large items that the worker of a connection builds for the worker that owns their keys.
  *
  * Purpose: copying a large value takes longer than storing it. So the receiver borrows memory from the owner's arena
- *   (shard_borrow), fills it, and offers the item with its SET. The owner makes room for it and publishes it. If it does
- *   not take the item, the receiver frees it.
+ *   (shard_borrow), fills it, and offers the item with its SET. The owner makes room for it and publishes it. If it
+ *   does not take the item, the receiver frees it.
  * How: a value that arrives in parts goes into the item at once (body.h). Any other is copied when its ask is mailed,
  *   and stays in the ask, because the write may have to be repeated.
  *   Small items come from lists that only their owner may touch, so the owner builds those itself.
