@@ -7,6 +7,7 @@
  * How: a value that arrives in parts goes into the item at once (body.h). Any other is copied when its ask is mailed,
  *   and stays in the ask, because the write may have to be repeated.
  *   Small items come from lists that only their owner may touch, so the owner builds those itself.
+ *   Rejected: borrowing small blocks from jemalloc. Its shared bins cost more than the copy, and halved the rate.
  * Threads: an offer belongs to whoever has the mail of its request, and otherwise to the receiver.
  * Memory: the items of a worker's offers are outside the store's budget, and take an eighth of tcp.memory at most.
  */
