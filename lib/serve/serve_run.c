@@ -305,6 +305,7 @@ run_as_attempt(struct run *run, struct request *request, uint32_t place, struct 
 	struct serve *serve = run->serve;
 	bool has_run;
 
+	request->flags &= ~(uint32_t)REQUEST_OFFERS_ITEM; /* an attempt stores other values, and may be repeated */
 	has_run = begin_attempt(run, !may_defer(run, place), true);
 	if (has_run && (request->options & REQUEST_JOINS_NEXT) && !run->in_step) {
 		shard_begin_step(serve->shard);

@@ -73,11 +73,12 @@ write_take(struct serve *serve, const struct now *now, struct view key, uint32_t
 }
 
 static ON_WORKER struct item * __attribute__((noinline))
-take_offer(struct serve *serve, const struct now *now, struct offer *offer, struct response *response)
+take_offer(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
+	struct offer *offer = request->offer;
 	struct item *item = offer->item;
 
-	CHECK(item && offer->shard == serve->shard);
+	CHECK(item && offer->shard == serve->shard && offer->value_len == request->value.len);
 	item = check_taken(serve, shard_adopt(serve->shard, now, item), item, response);
 	if (item)
 		offer->item = NULL;
@@ -94,7 +95,7 @@ write_take_value(struct serve *serve, const struct now *now, const struct reques
 	if (request->options & REQUEST_ITEM)
 		return request->item;
 	if (__builtin_expect(request->flags & REQUEST_OFFERS_ITEM, 0))
-		return take_offer(serve, now, request->offer, response);
+		return take_offer(serve, now, request, response);
 	if (expiry_ms == 0 && request->client_flags == 0)
 		result = shard_take_plain(serve->shard, now, request->key, request->value.len, &item);
 	else

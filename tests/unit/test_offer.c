@@ -119,6 +119,26 @@ unfinished_values_are_bounded_and_take_no_room_from_the_writer(void **state)
 	assert_true(shard_room(store_shard(rig.store, 0)) <= room - (uint64_t)CLIENTS / 2 * LEN);
 }
 
+/* RENAME takes a hash with dates to another slot as one value, of which the owner makes pages. */
+static void
+a_value_that_is_not_stored_as_it_is_leaves_its_item(void **state)
+{
+	struct rig_stream *s;
+	char text[128];
+
+	(void)state;
+	rig_one_writer = false;
+	rig_streams_start(2);
+	s = rig_connect(1, 0);
+	s->service = SERVICE_RESP;
+	snprintf(text, sizeof text, "*4\r\n$4\r\nHSET\r\n$1\r\na\r\n$1\r\nf\r\n$%u\r\n", LEN);
+	rig_write(s, text);
+	rig_put(s, value, LEN);
+	assert_int_equal(slot_of_key(view_text("b")) % 2, 0);
+	rig_talk(s, "\r\nHEXPIRE a 50 FIELDS 1 f\r\nRENAME a b\r\nHTTL b FIELDS 1 f\r\nHSTRLEN b f\r\n",
+	    ":1\r\n*1\r\n:1\r\n+OK\r\n*1\r\n:50\r\n:100000\r\n");
+}
+
 #define TEST(name, state) cmocka_unit_test_prestate_setup_teardown(name, start, stop_streams, state)
 #define WHOLE_AND_IN_PARTS(name) TEST(name, NULL), TEST(name, value)
 
@@ -130,6 +150,7 @@ main(void)
 		WHOLE_AND_IN_PARTS(an_item_that_is_not_stored_is_freed),
 		WHOLE_AND_IN_PARTS(the_item_outlives_its_connection),
 		TEST(unfinished_values_are_bounded_and_take_no_room_from_the_writer, NULL),
+		cmocka_unit_test_teardown(a_value_that_is_not_stored_as_it_is_leaves_its_item, stop_streams),
 	};
 
 	return cmocka_run_group_tests_name("offer", tests, NULL, NULL);
