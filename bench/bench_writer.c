@@ -51,7 +51,7 @@ static struct prng prng = { 1 };
 static uint32_t preloaded;
 static uint64_t replies;
 static _Atomic uint64_t writer_cycles;
-static _Atomic bool is_over;
+static _Atomic bool is_stored, is_settled, is_over;
 
 /* --- clients ---------------------------------------------------------------------------------- */
 
@@ -143,6 +143,17 @@ serve_clients(struct crew_member *w, uint32_t depth)
 	crew_end_round(w, BURST_MAX);
 }
 
+/* The table may still be growing. That work is done in each round, so it would weigh most on short pipelines. */
+static void
+settle(struct crew_member *w)
+{
+	for (uint32_t quiet = 0; quiet < 1000; reclaim_quiescent()) {
+		rig_now(&w->rig.burst.now);
+		quiet = serve_tick(w->rig.serve, &w->rig.burst.now, 64) ? 0 : quiet + 1;
+	}
+	is_settled = true;
+}
+
 static void *
 writer_main(void *argument)
 {
@@ -156,9 +167,11 @@ writer_main(void *argument)
 
 		crew_serve(w);
 		/* An idle round would free what the writes have retired, and nobody would time that. */
-		crew_end_round(w, mails > 0 || preloaded < options.keys ? 4 : 0);
+		crew_end_round(w, mails > 0 || !is_settled ? 4 : 0);
 		if (mails > 0)
 			writer_cycles += rte_rdtsc() - began;
+		else if (is_stored && !is_settled)
+			settle(w);
 	}
 	reclaim_unregister();
 	return NULL;
@@ -252,6 +265,11 @@ main(int argc, char **argv)
 	reclaim_register();
 	while (preloaded < options.keys)
 		serve_clients(receiver, PIPELINE_MAX);
+	is_stored = true;
+	if (options.alone)
+		settle(receiver);
+	while (!is_settled)
+		reclaim_quiescent();
 	printf("{\"bench\":\"writer\",\"command\":\"%s\",\"keys\":%u", options.command->name, options.keys);
 	measure(receiver, PIPELINE_MAX);
 	measure(receiver, 1);
