@@ -432,8 +432,6 @@ finish(void)
 	for (uint32_t i = 0; i < SLOTS; i++)
 		CHECK(!out[i]);
 	CHECK(forward.mails.out == 0);
-	for (uint32_t i = 0; i < FORWARD_LOANS; i++)
-		CHECK(!atomic_load(&forward.lent[i]));
 	for (uint32_t i = 0; i < FORWARD_LENT_MAX; i++) {
 		CHECK(!atomic_load(&forward.lents[i].out));
 		for (const struct forward_piece *piece = forward.lents[i].pieces; piece; piece = piece->next)

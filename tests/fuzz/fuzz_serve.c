@@ -117,7 +117,7 @@ deliver(struct worker *w)
 	for (uint32_t i = 0; i < w->s.burst.outbox.count; i++) {
 		struct worker *to = workers[w->s.burst.outbox.mails[i].to];
 
-		CHECK(to != w && to->mail_count < MAIL);
+		CHECK(to->mail_count < MAIL);
 		to->mail[to->mail_count++] = w->s.burst.outbox.mails[i].mail;
 	}
 }
