@@ -186,6 +186,10 @@ class Pair:
         if not self.node_process:  # it has served memcached clients before
             self.node.ask("LATENCY", "RESET")
 
+    @property
+    def is_flush_beyond_scope(self):
+        return self.has_slots or replicas > 0
+
     @functools.cached_property
     def has_slots(self):
         """Whether the keys of one step must be in one slot."""

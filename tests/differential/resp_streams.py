@@ -45,7 +45,7 @@ def start_afresh(pair):
 def is_refused_for_slots(pair, name, ours, queued, watches):
     """With resp.non_atomic: plain, only what depends on a condition may be refused."""
     if name == "EXEC" and watches and (ours.startswith(b"-CROSSSLOT") or b"a flush cannot be atomic" in ours):
-        return pair.has_slots
+        return pair.has_slots if ours.startswith(b"-CROSSSLOT") else pair.is_flush_beyond_scope
     names = [args[0].upper() for args in queued] if name == "EXEC" else [name]
     return "MSETNX" in names and b"-CROSSSLOT" in ours and pair.has_slots
 

@@ -64,7 +64,7 @@ def test_random_transactions(pair, request):
         commands = [args[:3] if args[0] == "SET" and {"EXAT", "PXAT"} & set(args) else args for args in commands]
         pair.both("SET", f"elsewhere:{number}", 1)
         commands += source.random.sample(LISTINGS + FLUSHES + ANYWHERE[:3], source.pick((0, 1, 2)))
-        if number % 2 and not (pair.has_slots and any(args in FLUSHES for args in commands)):
+        if number % 2 and not (pair.is_flush_beyond_scope and any(args in FLUSHES for args in commands)):
             pair.both("WATCH", "{tag}watched")
         compare(pair, commands)
 
@@ -72,8 +72,8 @@ def test_random_transactions(pair, request):
 def test_nothing_runs_after_a_watched_key_has_changed(pair):
     pair.both("SCRIPT", "FLUSH")
     commands = [["WATCH", "a"], ["SET", "a", 1], ["MULTI"], ["CLIENT", "SETNAME", "me"], ["SCRIPT", "LOAD", SCRIPT],
-                ["EVALSHA", DIGEST, 1, "a"], ["HELLO", 3], ["SELECT", 2], ["PING" if pair.has_slots else "FLUSHALL"],
-                ["EXEC"],
+                ["EVALSHA", DIGEST, 1, "a"], ["HELLO", 3], ["SELECT", 2],
+                ["PING" if pair.is_flush_beyond_scope else "FLUSHALL"], ["EXEC"],
                 ["CLIENT", "GETNAME"], ["SCRIPT", "EXISTS", DIGEST], ["GET", "a"]]
     assert pair.node.ask_all(commands) == pair.redis.ask_all(commands)
 
